@@ -13,22 +13,22 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Never, Unpack
 
-from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.loader import Target
-from roamcheck.checker.loader import load as load
+from roamcheck.checker.loading import loader
+from roamcheck.checker.loading.loader import Target
+from roamcheck.checker.loading.loader import load as load
 from roamcheck.checker.options import EngineKeywords, EngineOptions, SamplingOptions
 from roamcheck.checker.result import PropertyName, Result, property_name
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import Progress
+from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.nodes.errors import EngineSetupError, UsageError
 from roamcheck.simulator.timing import Timing
-from roamcheck.spec.errors import EngineSetupError, UsageError
 
 if TYPE_CHECKING:
+    from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
     from roamcheck.checker.logs.validation import ValidationResult
-    from roamcheck.checker.sampling.sampler import SamplingProgress
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
     from .simulation import SimulationResult
@@ -76,7 +76,7 @@ def search(
     folder `database` and tries them first next time. `compare` searches that many states breadth
     first for the shortest length. Sampling can refute a property, but never proves one.
     """
-    from roamcheck.checker.sampling.search import search_system
+    from roamcheck.checker.explorer.sampling.search import search_system
 
     reject_keywords("search", [*unknown])
     folder = None if database is None else Path(database)

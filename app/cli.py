@@ -15,12 +15,10 @@ import click
 from roamcheck import __version__
 from roamcheck.app.output import GuardedStream, OutputError
 from roamcheck.checker.engines.collector import collect_rarely
-from roamcheck.checker.exit_code import ExitCode
 from roamcheck.checker.interrupts import install_signal_handlers
 from roamcheck.checker.text import escape_controls
-from roamcheck.spec.errors import (
-    RoamcheckError,
-)
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.nodes.errors import RoamcheckError
 
 SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE
 SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary)
@@ -48,19 +46,19 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
     },
     "Study the bundled publish/subscribe protocols": {
         "list": (
-            "lists",
+            "papers.lists",
             "list_command",
             "List protocols, properties, readings, scenarios and more.",
         ),
         "scenarios": (
-            "scenarios",
+            "papers.scenarios",
             "scenarios_group",
             "List, show, validate or enumerate scenarios.",
         ),
-        "prove": ("prove", "prove", "Prove invariants by induction, with Z3."),
+        "prove": ("papers.prove", "prove", "Prove invariants by induction, with Z3."),
         "report": ("sweep_report", "sweep_report", "Summarize the results of a sweep."),
         "evaluate": (
-            "evaluate",
+            "papers.evaluate",
             "evaluate",
             "Repeat the papers' simulations and compare the results.",
         ),

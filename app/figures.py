@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.files import FileError
+from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.text import escape_controls
-from roamcheck.spec.errors import EngineSetupError
+from roamcheck.nodes.errors import EngineSetupError
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

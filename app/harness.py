@@ -8,23 +8,23 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Generic, TypeVar
 
-from roamcheck.checker.objects.live import Chooser, LiveNode
-from roamcheck.checker.objects.lowering import ClassNodes
+from roamcheck.model.classes.live import Chooser, LiveNode
+from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.validation import validate_network
 from roamcheck.model.network import Network
-from roamcheck.spec.class_node import Blueprint, has_handler
-from roamcheck.spec.errors import HandlerError, UsageError
-from roamcheck.spec.handlers import (
+from roamcheck.nodes.class_node import Blueprint, has_handler
+from roamcheck.nodes.errors import HandlerError, UsageError
+from roamcheck.nodes.handlers import (
     ACTION_PARAMETERS,
     METHODS,
     QUERIES,
     REQUIRED_HANDLERS,
     handler_outcomes,
 )
-from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
-from roamcheck.spec.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
-from roamcheck.spec.sends import Note, ResetTimer
-from roamcheck.spec.snapshot import unpack
+from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
+from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
+from roamcheck.nodes.sends import Note, ResetTimer
+from roamcheck.nodes.values.snapshot import unpack
 
 N = TypeVar("N")
 EVENTS = tuple(name for name in (*METHODS, *ACTION_PARAMETERS) if name not in QUERIES)

@@ -12,17 +12,13 @@ from click.core import ParameterSource
 
 from roamcheck.app import report
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.factories import as_params
-from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
+from roamcheck.checker.loading.factories import as_params
+from roamcheck.checker.loading.loader import LOAD_OPTIONS, Target, load
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import ExitCode
+from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
+from roamcheck.nodes.errors import EngineSetupError, ModelError, UsageError
 from roamcheck.simulator.timing import Span
-from roamcheck.spec.errors import (
-    EngineSetupError,
-    ModelError,
-    UsageError,
-)
 from roamcheck.spec.readings import NAMED_SETS
 
 if TYPE_CHECKING:

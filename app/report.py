@@ -18,17 +18,15 @@ import click
 
 from roamcheck.app.output import GuardedStream
 from roamcheck.checker.engines.system_memory import resident
-from roamcheck.checker.files import require_writable_file, write_text
-from roamcheck.checker.jsonlines import encode_line
-from roamcheck.checker.stats import Stats
+from roamcheck.checker.storage.files import require_writable_file, write_text
+from roamcheck.checker.storage.jsonlines import encode_line
 from roamcheck.checker.text import escape_controls, format_table, wrap_words
-from roamcheck.checker.verdict import (
-    Progress,
-)
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Progress
 
 if TYPE_CHECKING:
+    from roamcheck.checker.explorer.enumeration.batch import BatchSummary
     from roamcheck.checker.pubsub.coverage.causes import Cause
-    from roamcheck.checker.pubsub.enumeration.batch import BatchSummary
 
 MAX_CAUSES_SHOWN = 20  # JSON lists all of them
 PIPE_WIDTH = 160

@@ -8,23 +8,23 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker import loader
-from roamcheck.checker.files import FileError
+from roamcheck.checker.loading import loader
 from roamcheck.checker.options import require_choice, require_integer
-from roamcheck.checker.pubsub.sweep.jobs import Axes, Source, parse_radio, plan_scenarios
-from roamcheck.checker.pubsub.sweep.sources import load_sources
 from roamcheck.checker.spark.actions import spark_errors
 from roamcheck.checker.spark.session import active_session, spark_session
+from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.sweeps.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.grid import as_axis, expand_values, from_numpy
 from roamcheck.checker.sweeps.networks import plan_network
 from roamcheck.checker.sweeps.pipeline import ProgressCallback
 from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.scenarios.jobs import Axes, Source, parse_radio, plan_scenarios
+from roamcheck.checker.sweeps.scenarios.sources import load_sources
 from roamcheck.checker.sweeps.storage import open_store
 from roamcheck.checker.sweeps.sweep import Plan, run_sweep
 from roamcheck.checker.system import System
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 

@@ -23,8 +23,8 @@ from typing import Any
 ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
-from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios  # noqa: E402
-from roamcheck.checker.pubsub.enumeration.space import DEFAULT_KINDS, KINDS, Bounds, Size, actions  # noqa: E402
+from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios  # noqa: E402
+from roamcheck.checker.explorer.enumeration.space import DEFAULT_KINDS, KINDS, Bounds, Size, actions  # noqa: E402
 from support import brute_force  # noqa: E402
 
 RESULTS = ROOT / "benchmarks" / "results" / "counts.json"

@@ -27,8 +27,8 @@ from typing import Any
 from scenario_families import Family, members
 
 from roamcheck.checker.engines.compiled.warmup import load
+from roamcheck.checker.explorer.enumeration.batch import BatchOptions, BatchSummary, check_scenarios
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.enumeration.batch import BatchOptions, BatchSummary, check_scenarios
 from roamcheck.model.scenario import WORLDS, to_toml
 
 ROOT = Path(__file__).parent.parent

@@ -28,13 +28,13 @@ from typing import Any
 
 from roamcheck import load
 from roamcheck.checker.engines import reference
+from roamcheck.checker.explorer.sampling import hypothesis_guide, random_walks
+from roamcheck.checker.explorer.sampling.sampler import Sampler, StopSampling
+from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.sampling import hypothesis_guide, random_walks
-from roamcheck.checker.sampling.sampler import Sampler, StopSampling
-from roamcheck.checker.sampling.shrinking import shrink
 from roamcheck.checker.traces.replay import build_trace
-from roamcheck.checker.verdict import Violated
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
 

@@ -15,8 +15,8 @@ from pathlib import Path
 import z3
 
 from roamcheck import __version__
-from roamcheck.checker.pubsub.proofs.formatting import as_record
-from roamcheck.checker.pubsub.proofs.prover import Prover, select_readings
+from roamcheck.checker.proofs.formatting import as_record
+from roamcheck.checker.proofs.prover import Prover, select_readings
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 

@@ -8,21 +8,21 @@ from functools import partial
 from time import monotonic
 
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import RebuildModel, ReplayMismatch, RoamcheckError
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
+from roamcheck.nodes.violation import Violation
 
 from .engines import dispatch
 from .engines.dispatch import Observer
-from .engines.growth import with_growth_note
-from .failure_results import combine, stopped_by
-from .failures import NO_EXCEPTION, is_handler_failure, summarize
+from .engines.memoized.growth import with_growth_note
+from .engines.symmetry.applicability import option_obstacle
 from .options import EngineOptions
 from .result import PropertyResult, Result
-from .stats import Stats
-from .symmetry.applicability import option_obstacle
 from .system import System
 from .traces.replay import build_trace
-from .verdict import (
+from .verdicts.failure_results import combine, stopped_by
+from .verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from .verdicts.stats import Stats
+from .verdicts.verdict import (
     LIVENESS_KINDS,
     NO_FAIR_EXECUTION,
     NO_INITIAL_STATE,

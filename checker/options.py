@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypedDict
 
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 
 ENGINES = ("tabled", "reference", "spark")
 STRATEGIES = ("hypothesis", "random", "swarm")

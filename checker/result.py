@@ -10,16 +10,16 @@ from typing import Any, Self, TypeAlias
 
 from roamcheck.model.compiler.properties import function_label
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 
-from .exit_code import ExitCode
-from .failures import NO_EXCEPTION, format_error, original
 from .html import html_details, html_table
-from .stats import Stats
 from .system import System
 from .text import format_table
 from .traces.trace import Trace
-from .verdict import (
+from .verdicts.exit_code import ExitCode
+from .verdicts.failures import NO_EXCEPTION, format_error, original
+from .verdicts.stats import Stats
+from .verdicts.verdict import (
     Holds,
     HoldsWithin,
     NotApplicable,

@@ -14,16 +14,16 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
+from roamcheck.checker.loading.libraries import library_hashes
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 
 from .traces.trace import Presenter, Trace
-from .verdict import Exploration, Verdict
+from .verdicts.verdict import Exploration, Verdict
 
 if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
     from roamcheck.model.runtime.log import NodeConfig
-
-    from .objects.lowering import Lowering
 
 T = TypeVar("T")
 
@@ -104,7 +104,9 @@ class System(ABC):
 
     def library_hashes(self) -> dict[str, str]:
         """Return a hash of each installed package that the latest model's class nodes use."""
-        return {} if self.lowering is None else self.lowering.nodes.handover.libraries
+        return (
+            {} if self.lowering is None else library_hashes(self.lowering.nodes.handover.packages)
+        )
 
     def library_inputs(self) -> dict[str, str]:
         """Return `library_hashes` as inputs that a stored search must match to be resumed."""

@@ -13,7 +13,7 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
-from roamcheck.spec.errors import RebuildModel
+from roamcheck.nodes.errors import RebuildModel
 
 from .interface import (
     Disabled,

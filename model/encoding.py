@@ -18,10 +18,10 @@ from hashlib import blake2b
 from typing import Any, get_args, get_origin, get_type_hints
 
 from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.values.identity import SERIALIZATION_TAGS
 from roamcheck.spec.filters import NAME, NAME_RULE
-from roamcheck.spec.identity import SERIALIZATION_TAGS
 from roamcheck.spec.messages import INFINITE, KINDS, Message
-from roamcheck.spec.quoting import printable, show
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker
 

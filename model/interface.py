@@ -17,9 +17,9 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any
 from warnings import warn
 
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.identity import ExactTuple
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.nodes.violation import Violation
 
 from . import deprecated
 from .compiler.hints import NO_HINTS, ReductionHints

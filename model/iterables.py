@@ -7,7 +7,7 @@ from functools import lru_cache
 from itertools import islice
 from typing import Any, cast
 
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .compiler.text import stable_repr
 

@@ -17,7 +17,7 @@ from itertools import chain, product
 from math import inf
 from typing import Any, TypeAlias
 
-from roamcheck.spec.class_node import Blueprint
+from roamcheck.nodes.class_node import Blueprint
 
 from .iterables import materialize
 

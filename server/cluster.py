@@ -17,7 +17,7 @@ from roamcheck.model.network import Change, Heal, Partition
 from roamcheck.model.runtime.environment import Environment, local_change
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.runtime.moves import ACT, RuntimeMove
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 
 from .auth import dial
 from .control import Address, ControlConnection

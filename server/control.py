@@ -8,9 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from roamcheck.spec.errors import (
-    ModelError,
-)
+from roamcheck.nodes.errors import ModelError
 
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 

@@ -12,9 +12,7 @@ from roamcheck.model.network import Change, Partition
 from roamcheck.model.runtime.faults import latency_range, uses_tcp
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.runtime.moves import ACT, RuntimeMove, runtime_moves
-from roamcheck.spec.errors import (
-    ModelError,
-)
+from roamcheck.nodes.errors import ModelError
 
 from .cluster import Cluster
 from .control import Address

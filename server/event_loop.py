@@ -20,13 +20,10 @@ from roamcheck.model.runtime.faults import latency_range
 from roamcheck.model.runtime.log import RAISED, NodeConfig
 from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_ranges
 from roamcheck.model.runtime.object_codec import network_codec
-from roamcheck.spec.errors import (
-    HandlerError,
-    ModelError,
-)
-from roamcheck.spec.identity import identity
+from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.pubsub import Wish
-from roamcheck.spec.quoting import printable, show
 
 from .timers import Timers
 from .wire import MAX_QUEUED_MESSAGES, MAX_REASON_LENGTH, Connection, LineCodec, Link, json_line

@@ -10,8 +10,8 @@ from ipaddress import IPv6Address
 from pathlib import Path
 from typing import Any, TypeVar
 
-from roamcheck.spec.errors import UsageError
-from roamcheck.spec.quoting import printable, show
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable, show
 
 from .control import Address
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from roamcheck.spec.errors import UsageError
-from roamcheck.spec.quoting import printable
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable
 
 VARIABLE = "ROAMCHECK_SECRET"
 MIN_BYTES, MAX_BYTES = 16, 4096

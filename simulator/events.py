@@ -19,8 +19,8 @@ from roamcheck.model.interface import (
     step_input,
 )
 from roamcheck.model.runtime.node import timer_ranges
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.sends import ResetTimer
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.sends import ResetTimer
 
 from .queues import QueueKey, Queues
 from .timing import Span

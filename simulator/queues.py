@@ -13,7 +13,7 @@ from roamcheck.model.compiler.channels import Timed
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout, has_tag
 from roamcheck.model.interface import Model, Slot, Step
-from roamcheck.spec.identity import distinct, identity, is_same
+from roamcheck.nodes.values.identity import distinct, identity, is_same
 
 
 class QueueKey(NamedTuple):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, replace
 from random import Random
 
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 
 Span = tuple[float, float]  # (low, high) in seconds
 DEFAULT_LATENCY = (0.005, 0.05)

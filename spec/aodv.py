@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from .added_fields import ADDED
-from .node import Answer, Sends
+from roamcheck.nodes.interface import Answer, Sends
+from roamcheck.nodes.values.added_fields import ADDED
 
 
 class Packet(NamedTuple):

@@ -9,9 +9,10 @@ from __future__ import annotations
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
+from roamcheck.nodes.interface import Answer, Sends
+from roamcheck.nodes.outcomes import parse_outcomes
+
 from .aodv import LIFE, Packet, Rerr, Route, Router, Rrep, Rreq
-from .node import Answer, Sends
-from .outcomes import parse_outcomes
 
 RREQ_RATELIMIT = 10  # route requests that a node may originate per second
 RATE_TIMER = "rate limit"

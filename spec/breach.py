@@ -1,13 +1,13 @@
-"""Deprecated import path of `roamcheck.spec.violation.Violation`."""
+"""Deprecated import path of `roamcheck.nodes.violation.Violation`."""
 
 from warnings import warn
 
-from .violation import Violation as Breach
+from roamcheck.nodes.violation import Violation as Breach
 
 __all__ = ["Breach"]
 
 warn(
-    "roamcheck.spec.breach is deprecated; import Violation from roamcheck.spec.violation",
+    "roamcheck.spec.breach is deprecated; import Violation from roamcheck.nodes.violation",
     DeprecationWarning,
     stacklevel=2,
 )

@@ -23,10 +23,8 @@ from fractions import Fraction
 from itertools import pairwise
 from typing import Any, Literal, get_args
 
-from roamcheck.spec.errors import (
-    UsageError,
-)
-from roamcheck.spec.quoting import show
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import show
 
 Value = str | int | float | bool
 Attributes = tuple[tuple[str, Value], ...]

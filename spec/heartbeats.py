@@ -17,10 +17,11 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.interface import LATER, Close, Open, Sends
+from roamcheck.nodes.violation import Violation
+
 from .messages import BrokerId
-from .node import LATER, Close, Open, Sends
 from .readings import PRINTED, Readings
-from .violation import Violation
 
 
 class Heartbeat(NamedTuple):

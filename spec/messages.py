@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple, NewType
 
-from .added_fields import ADDED
+from roamcheck.nodes.values.added_fields import ADDED
 
 BrokerId = NewType("BrokerId", str)
 SubscriberId = NewType("SubscriberId", str)

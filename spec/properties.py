@@ -13,6 +13,7 @@ from itertools import pairwise
 from typing import Any, cast
 from typing import Protocol as TypingProtocol
 
+from roamcheck.nodes.violation import Violation
 from roamcheck.spec.repaired.state import ArrowBroker
 
 from .fields import identifiers
@@ -36,7 +37,6 @@ from .messages import (
 from .protocols import OVERLAY, Protocol
 from .rules import Rules
 from .state import Broker, Publisher, Subscriber
-from .violation import Violation
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,11 +18,9 @@ from .algorithms import (
     alg6_bmig,
     alg7_consistency,
     clients,
-    mftr_alg1_turns,
-    mftr_alg2_events,
-    mftr_alg3_filters,
-    mftr_alg4_links,
     returns,
+)
+from .baselines import (
     rp16_alg1_static,
     rp16_alg2_dynamic_clients,
     rp16_alg3_dynamic_brokers,
@@ -53,7 +51,7 @@ from .messages import (
     Uns,
     UnsSince,
 )
-from .repaired import custody
+from .repaired import custody, mftr_alg1_turns, mftr_alg2_events, mftr_alg3_filters, mftr_alg4_links
 from .rules import Reaction, Rules
 from .state import Broker
 

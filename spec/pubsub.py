@@ -12,7 +12,9 @@ from dataclasses import dataclass, field, replace
 from types import ModuleType
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
-from . import timestamp_replay
+from roamcheck.nodes.interface import LATER, Note
+
+from .baselines import timestamp_replay
 from .messages import (
     EVENT_MESSAGES,
     Ack,
@@ -30,7 +32,6 @@ from .messages import (
     Rep,
     SubscriberId,
 )
-from .node import LATER, Note
 from .protocols import KNOWN_PROTOCOLS, Behaviour, Protocol, behaviour
 from .readings import PRINTED, SINCE_TIMESTAMP, Readings
 from .repaired import custody, frames

@@ -10,9 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
 
 
 @dataclass(frozen=True, slots=True)

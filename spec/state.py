@@ -12,7 +12,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Self
 
-from .added_fields import ADDED
+from roamcheck.nodes.values.added_fields import ADDED
+
 from .messages import (
     NOBODY,
     UNKNOWN,

@@ -1,4 +1,4 @@
-"""Signal handlers, Hypothesis profiles and Spark servers for the whole suite."""
+"""Signal handlers, Hypothesis profiles, engines and Spark servers for the whole suite."""
 
 import gc
 import signal
@@ -15,6 +15,15 @@ settings.register_profile("fast", deadline=None, derandomize=True, max_examples=
 settings.register_profile("full", deadline=None, derandomize=True, max_examples=100)
 settings.register_profile("random", deadline=None, derandomize=False, max_examples=100)
 settings.load_profile("fast")
+
+
+@pytest.fixture(params=["reference", "memoized", "compiled"])
+def engine(request, monkeypatch):
+    """The `engine` argument that selects each local engine in turn."""
+    from roamcheck.checker.engines import auto
+
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if request.param == "compiled" else 10**9)
+    return "reference" if request.param == "reference" else "tabled"
 
 
 @pytest.fixture(scope="session")

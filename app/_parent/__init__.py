@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from roamcheck.checker.options import EngineOptions as EngineOptions
     from roamcheck.checker.result import PropertyResult as PropertyResult
     from roamcheck.checker.result import Result as Result
-    from roamcheck.checker.stats import Stats as Stats
     from roamcheck.checker.system import System as System
     from roamcheck.checker.traces.trace import Trace as Trace
     from roamcheck.model.network import ALL as ALL
@@ -45,26 +44,36 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
     from roamcheck.simulator.timing import Timing as Timing
-    from roamcheck.spec.class_node import Node as Node
-    from roamcheck.spec.errors import EngineSetupError as EngineSetupError
-    from roamcheck.spec.errors import ModelError as ModelError
-    from roamcheck.spec.errors import ReplayMismatch as ReplayMismatch
-    from roamcheck.spec.errors import RoamcheckError as RoamcheckError
-    from roamcheck.spec.errors import UsageError as UsageError
-    from roamcheck.spec.node import LATER as LATER
-    from roamcheck.spec.node import Answer as Answer
-    from roamcheck.spec.node import Close as Close
-    from roamcheck.spec.node import Note as Note
-    from roamcheck.spec.node import Open as Open
-    from roamcheck.spec.node import ResetTimer as ResetTimer
-    from roamcheck.spec.node import Sends as Sends
+
+    from .checker.verdicts.stats import Stats as Stats
+    from .nodes.class_node import Node as Node
+    from .nodes.errors import EngineSetupError as EngineSetupError
+    from .nodes.errors import ModelError as ModelError
+    from .nodes.errors import ReplayMismatch as ReplayMismatch
+    from .nodes.errors import RoamcheckError as RoamcheckError
+    from .nodes.errors import UsageError as UsageError
+    from .nodes.interface import LATER as LATER
+    from .nodes.interface import Answer as Answer
+    from .nodes.interface import Close as Close
+    from .nodes.interface import Note as Note
+    from .nodes.interface import Open as Open
+    from .nodes.interface import ResetTimer as ResetTimer
+    from .nodes.interface import Sends as Sends
 
 __version__ = "0.2.0"  # a test keeps this equal to pyproject.toml
 _IMPORT_TIME = time()  # a user's module that is edited after this must be imported again
 
 _EXPORTS = {
-    "roamcheck.spec.class_node": ("Node",),
-    "roamcheck.spec.node": ("LATER", "Answer", "Close", "Note", "Open", "ResetTimer", "Sends"),
+    "roamcheck.nodes.class_node": ("Node",),
+    "roamcheck.nodes.interface": (
+        "LATER",
+        "Answer",
+        "Close",
+        "Note",
+        "Open",
+        "ResetTimer",
+        "Sends",
+    ),
     "roamcheck.model.network": (
         "ALL",
         "Change",
@@ -81,7 +90,7 @@ _EXPORTS = {
         "Walk",
     ),
     "roamcheck.app.api": ("check", "load", "replay", "search", "simulate", "sweep", "validate"),
-    "roamcheck.spec.errors": (
+    "roamcheck.nodes.errors": (
         "EngineSetupError",
         "ModelError",
         "ReplayMismatch",
@@ -90,7 +99,7 @@ _EXPORTS = {
     ),
     "roamcheck.checker.system": ("System",),
     "roamcheck.checker.result": ("PropertyResult", "Result"),
-    "roamcheck.checker.stats": ("Stats",),
+    "roamcheck.checker.verdicts.stats": ("Stats",),
     "roamcheck.checker.options": ("EngineOptions",),
     "roamcheck.checker.traces.trace": ("Trace",),
     "roamcheck.checker.logs.validation": ("ValidationResult",),

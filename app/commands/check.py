@@ -26,17 +26,22 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
-from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
 from roamcheck.checker.engines.dispatch import checkpoint_file
+from roamcheck.checker.loading import loader
 from roamcheck.checker.options import ENGINES, EngineOptions
 from roamcheck.checker.result import Result
-from roamcheck.checker.verdict import ExitCode
+from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.interface import StepKind
 from roamcheck.model.worlds import WORLDS
 
-from .costs import cost_option, cost_record, countable_config, print_cost
-from .enumerate import CLIENT_SIZES, check_all, enumeration_options, reject_enumeration_bounds
+from .papers.costs import cost_option, cost_record, countable_config, print_cost
+from .papers.enumerate import (
+    CLIENT_SIZES,
+    check_all,
+    enumeration_options,
+    reject_enumeration_bounds,
+)
 from .results import Reporter
 
 SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "first", "given")

@@ -16,13 +16,11 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
-from roamcheck.checker import loader
 from roamcheck.checker.check import check_system
+from roamcheck.checker.loading import loader
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
 
 # How many states are searched for counterexamples to link to.
 MAX_STATES, MAX_STATES_IF_UNBOUNDED = 100_000, 10_000
@@ -59,8 +57,8 @@ def explore(
 
     The page is served on localhost only. Exit code: 0, or 2 for bad input.
     """
-    from roamcheck.app.explorer.server import serve
-    from roamcheck.app.explorer.sources import file_digests
+    from roamcheck.app.pages.server import serve
+    from roamcheck.app.pages.sources import file_digests
 
     if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.exit_code import ExitCode, worst
 from roamcheck.checker.result import display_status
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan, json_results
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 
 from .sweep_tables import print_fault_models
 

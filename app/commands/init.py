@@ -8,9 +8,9 @@ from pathlib import Path
 import click
 
 from roamcheck.app import report
-from roamcheck.checker.files import FileError
-from roamcheck.spec.errors import UsageError
-from roamcheck.spec.quoting import printable
+from roamcheck.checker.storage.files import FileError
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable
 
 STARTER_MODEL = '''\
 """A client retries a request over a lossy link until the server acknowledges it.

@@ -6,7 +6,6 @@ import re
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.failures import INDENT
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.elapsed import format_seconds
 from roamcheck.checker.traces.replay import (
@@ -18,6 +17,7 @@ from roamcheck.checker.traces.replay import (
     why_disabled,
 )
 from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import Model, State, Step
 
 HELP = """n, Enter   the next step            p         the previous one

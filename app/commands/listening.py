@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.files import FileError
+from roamcheck.checker.storage.files import FileError
 from roamcheck.server.control import Address
 from roamcheck.server.peers_file import format_address
 from roamcheck.server.wire import socket_error_text

@@ -14,20 +14,17 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
-from roamcheck.checker import loader
-from roamcheck.checker.files import FileError
+from roamcheck.checker.loading import loader
+from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.system import System
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.recording import Recording
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import ExitCode
-from roamcheck.spec.errors import (
-    ReplayMismatch,
-    UsageError,
-)
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import ReplayMismatch, UsageError
+from roamcheck.nodes.quoting import printable
 from roamcheck.spec.messages import describe
-from roamcheck.spec.quoting import printable
 
 from .interactive_replay import Session
 
@@ -118,7 +115,7 @@ def validate_options(step: int | None, interactive: bool, form: str, is_json: bo
 
 def open_page(trace: Trace, path: Path) -> None:
     """Write the trace's page beside its file, and open it."""
-    from roamcheck.app.explorer import export as page_export
+    from roamcheck.app.pages import export as page_export
 
     try:
         with report.redirect_model_output():
@@ -154,7 +151,7 @@ def print_recording(
 
 def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
     if form in PAGE_FORMATS:
-        from roamcheck.app.explorer import export as page_export
+        from roamcheck.app.pages import export as page_export
 
         with report.redirect_model_output():
             text = page_export.render(trace, form, path)

@@ -10,14 +10,14 @@ from typing import Any, NamedTuple
 
 from roamcheck.app import report
 from roamcheck.app.options import refuse, refuse_target, warn_unused
-from roamcheck.checker.exit_code import ExitCode, worst
-from roamcheck.checker.filenames import safe_stem
-from roamcheck.checker.files import FileError, exists, require_writable_folder
-from roamcheck.checker.loader import takes_params
+from roamcheck.checker.loading.loader import takes_params
 from roamcheck.checker.result import COLUMNS, Result
+from roamcheck.checker.storage.filenames import safe_stem
+from roamcheck.checker.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.spec.errors import RoamcheckError
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.nodes.errors import RoamcheckError
 
 DEFAULT_FOLDER = "roamcheck-traces"
 

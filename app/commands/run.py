@@ -24,16 +24,17 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
-from roamcheck.checker import loader
-from roamcheck.checker.exit_code import worst
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.filenames import log_file_name
-from roamcheck.checker.files import write_text
+from roamcheck.checker.loading import loader
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
+from roamcheck.checker.storage.filenames import log_file_name
+from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import ExitCode, Holds, Verdict, Violated
+from roamcheck.checker.verdicts.exit_code import worst
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 from roamcheck.server.auth import new_secret
 from roamcheck.server.control import Address
 from roamcheck.server.driver import Driver, RunRecord, RunTiming
@@ -41,11 +42,6 @@ from roamcheck.server.peers_file import read_addresses
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.server.secret import read_secret
 from roamcheck.simulator.timing import Span
-from roamcheck.spec.errors import (
-    HandlerError,
-    ModelError,
-    RoamcheckError,
-)
 
 from .serve import NO_SECRET, SECRET_FILE, STUBS, with_stubs
 

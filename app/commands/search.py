@@ -24,11 +24,11 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
-from roamcheck.checker import loader
+from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.loading import loader
 from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
 from roamcheck.checker.result import Result
-from roamcheck.checker.sampling.sampler import SamplingProgress
-from roamcheck.checker.verdict import ExitCode
+from roamcheck.checker.verdicts.verdict import ExitCode
 
 from .results import Reporter
 
@@ -134,7 +134,7 @@ def search(
     validate_options(targets, options)
     has_examples = bool(given_options(["examples"]))
     if options["reach"] is not None:
-        from .reach import reach_all
+        from .papers.reach import reach_all
 
         options["examples"] = options["examples"] if has_examples else Z3_SOLUTIONS
         reach_all(targets, options["reach"], json_to, traces, tell, options)

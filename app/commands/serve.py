@@ -13,7 +13,6 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.commands.listening import open_listener, serve_until_signal
-from roamcheck.app.commands.serve_broker import serve_broker
 from roamcheck.app.options import (
     common_options,
     load_target,
@@ -21,13 +20,14 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
-from roamcheck.checker.filenames import log_file_name
-from roamcheck.checker.files import FileError, require_writable_folder
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
+from roamcheck.checker.storage.filenames import log_file_name
+from roamcheck.checker.storage.files import FileError, require_writable_folder
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.server.control import Address
 from roamcheck.server.node import Node
 from roamcheck.server.peers_file import read_addresses
@@ -36,11 +36,9 @@ from roamcheck.server.processes import serve as listen
 from roamcheck.server.secret import read_secret
 from roamcheck.server.standalone import manage_links
 from roamcheck.server.wire import json_line
-from roamcheck.spec.errors import (
-    ModelError,
-    RoamcheckError,
-)
 from roamcheck.spec.readings import REPAIRED
+
+from .papers.serve_broker import serve_broker
 
 STUBS = click.option(
     "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."

@@ -24,16 +24,14 @@ from roamcheck.app.options import (
     world_option,
 )
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import require_writable_folder
+from roamcheck.checker.storage.files import require_writable_folder
 from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.simulator.parameters import CONFIGURATIONS
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 from roamcheck.simulator.timing import DEFAULT_LATENCY, Span, Timing
-from roamcheck.spec.errors import (
-    RoamcheckError,
-)
 
-from .radio_simulation import (
+from .papers.radio_simulation import (
     DEFAULT_RADIO_RUNS,
     parse_config,
     simulate_radio,

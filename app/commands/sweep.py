@@ -23,19 +23,19 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
-from roamcheck.checker import loader
 from roamcheck.checker.extras import install_hint
-from roamcheck.checker.files import FileError
+from roamcheck.checker.loading import loader
 from roamcheck.checker.options import require_choice
 from roamcheck.checker.spark.failures import SparkJobError
-from roamcheck.checker.verdict import ExitCode
+from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.scenario import WORLDS
-from roamcheck.spec.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
-from .enumerate import (
+from .papers.enumerate import (
     SIZES,
     enumeration_options,
     generate_scenarios,
@@ -45,8 +45,8 @@ from .enumerate import (
 from .sweep_options import ALL, AXIS_OPTIONS, LIMIT_OPTIONS
 
 if TYPE_CHECKING:
-    from roamcheck.checker.pubsub.sweep.jobs import Axes, Source
     from roamcheck.checker.sweeps.rows import JobLimits
+    from roamcheck.checker.sweeps.scenarios.jobs import Axes, Source
     from roamcheck.checker.sweeps.store import Store
     from roamcheck.checker.sweeps.sweep import Outcomes, Plan
 
@@ -224,7 +224,7 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
 
 def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
     """Return the plan for scenarios. Exits if their enumeration is declined or interrupted."""
-    from roamcheck.checker.pubsub.sweep.jobs import Source, plan_scenarios
+    from roamcheck.checker.sweeps.scenarios.jobs import Source, plan_scenarios
 
     reject_options(["parameters"], "applies only to Python models")
     for name in options["properties"]:
@@ -249,7 +249,7 @@ def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
 def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Source]:
     """Yield the named scenarios, then the generated ones."""
     from roamcheck.checker.pubsub.random_scenarios import Bounds
-    from roamcheck.checker.pubsub.sweep.sources import generate_sources, load_sources
+    from roamcheck.checker.sweeps.scenarios.sources import generate_sources, load_sources
 
     yield from load_sources(scenarios)
     if options["generate"] is not None:
@@ -263,7 +263,7 @@ def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterat
 
 def to_axes(options: SweepOptions) -> Axes:
     """Return the sweep axes that the options select. Raises UsageError."""
-    from roamcheck.checker.pubsub.sweep.jobs import Axes, parse_radio
+    from roamcheck.checker.sweeps.scenarios.jobs import Axes, parse_radio
 
     def axis(values: tuple[str, ...], all_values: Iterable[str] = ()) -> tuple[str | None, ...]:
         chosen = tuple(all_values) if ALL in values else values

@@ -11,12 +11,12 @@ import click
 from roamcheck.app import report
 from roamcheck.app.figures import draw_sweep_figures
 from roamcheck.app.options import common_options, parse_assignments, refuse, warn_unused
-from roamcheck.checker.exit_code import ExitCode
-from roamcheck.checker.files import require_writable_folder, write_text
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.spark.failures import SparkJobError
-from roamcheck.spec.errors import RoamcheckError, UsageError
+from roamcheck.checker.storage.files import require_writable_folder, write_text
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 from .sweep import SPARK_OPTIONS, add_options, require_pyarrow
 from .sweep_tables import print_report

@@ -15,11 +15,9 @@ from roamcheck.app.options import (
     set_option,
     warn_unused,
 )
-from roamcheck.checker import loader
+from roamcheck.checker.loading import loader
 from roamcheck.checker.logs.validation import validate_logs
-from roamcheck.spec.errors import (
-    RoamcheckError,
-)
+from roamcheck.nodes.errors import RoamcheckError
 
 
 @click.command(epilog="Example: roamcheck validate runs.d/0003 --tell")

@@ -14,15 +14,13 @@ from roamcheck.app.options import (
     SearchOptions,
     load_target,
 )
-from roamcheck.checker.files import write_text
+from roamcheck.checker.explorer.sampling import search
 from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
-from roamcheck.checker.sampling import search
+from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.model.scenario.serializer import as_json_output
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 
 RUNS_PER_SCENARIO = 100  # unless --examples is given

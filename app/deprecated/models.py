@@ -10,15 +10,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.networks import NetworkSystem
+from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.system import T
 from roamcheck.model.deprecated import Effect, SelectedFootprint
 from roamcheck.model.interface import Disabled, Footprint, Model, Step, StepContext, fire
 from roamcheck.model.network import Network
-from roamcheck.spec.errors import (
-    ModelError,
-)
-from roamcheck.spec.outcomes import require_hashable
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.outcomes import require_hashable
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)

@@ -17,16 +17,16 @@ from typing import NoReturn, Self, TypeVar
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.filenames import safe_stem
-from roamcheck.checker.files import write_text
-from roamcheck.checker.manifests import NewerVersionError
 from roamcheck.checker.result import PropertyName, Result, property_name
+from roamcheck.checker.storage.filenames import safe_stem
+from roamcheck.checker.storage.files import write_text
+from roamcheck.checker.storage.manifests import NewerVersionError
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import enabled_steps
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import Counterexample, Verdict, Violated
+from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
-from roamcheck.spec.errors import ReplayMismatch, RoamcheckError, UsageError
+from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, UsageError
 
 from .engines import EngineChoice, cached_result
 from .names import SAMPLED, TRACE

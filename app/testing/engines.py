@@ -16,7 +16,7 @@ from roamcheck.checker.check import check_system
 from roamcheck.checker.options import EngineOptions, SamplingOptions, require_choice
 from roamcheck.checker.result import Result
 from roamcheck.checker.system import System
-from roamcheck.spec.errors import ReplayMismatch, UsageError
+from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")
 ENGINES = ("tabled", "reference", "spark", "search")

@@ -12,11 +12,11 @@ from warnings import warn
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.loader import LOAD_OPTIONS, Target
+from roamcheck.checker.loading.loader import LOAD_OPTIONS, Target
 from roamcheck.checker.result import PropertyName
 from roamcheck.checker.system import System
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 
 from .assertions import ModelAssertions, fail
 from .engines import EngineChoice

@@ -9,10 +9,10 @@ from typing import Self
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.loader import Target
+from roamcheck.checker.loading.loader import Target
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.checker.result import PropertyName, property_name
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 from .assertions import call_or_fail, fail
 

@@ -15,7 +15,7 @@ from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.system import System
 from roamcheck.model.scenario import Expectation, Expected, Scenario
-from roamcheck.spec.errors import RoamcheckError, UsageError
+from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES
 
 from .assertions import ModelAssertions, fail

@@ -40,7 +40,7 @@ def pseudocode() -> str:
     """Return the numbered lines of the four algorithms, from their modules' docstrings."""
     sections = []
     for name in MODULES:
-        docstring = import_module(f"roamcheck.spec.algorithms.{name}").__doc__ or ""
+        docstring = import_module(f"roamcheck.spec.repaired.{name}").__doc__ or ""
         title = " ".join(docstring.partition(".")[0].split())
         lines = re.findall(r"^ *(\d+)(  .*)$", docstring, re.MULTILINE)
         assert lines, f"{name}: no numbered lines in the docstring"

@@ -11,17 +11,17 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 
-from .growth import fastest_growing, with_growth_note
 from .handover import Handover, hand_over_by
-from .memoized import MemoizedSearch
-from .partial_order.trial import ReductionTrial, is_reducible
-from .resumption import resume_or_start, suspend, task
+from .memoized.engine import MemoizedSearch
+from .memoized.growth import fastest_growing, with_growth_note
+from .memoized.partial_order.trial import ReductionTrial, is_reducible
+from .memoized.resumption import resume_or_start, suspend, task
 
 if TYPE_CHECKING:
-    from .compiled.checkpoint import Checkpoint
+    from .compiled.storage.checkpoint import Checkpoint
 
 COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
 

@@ -10,17 +10,18 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from roamcheck.checker import vacuity
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.files import FileError
 from roamcheck.checker.options import EngineOptions
-from roamcheck.checker.sources import version
+from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.storage.sources import version
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import RECURRENCE_KINDS, Exploration, Progress, StepFailed
+from roamcheck.checker.verdicts import vacuity
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress, StepFailed
 from roamcheck.model.interface import Model, PropertyKind
-from roamcheck.spec.errors import RebuildModel, UsageError
+from roamcheck.nodes.errors import RebuildModel, UsageError
 
-from . import auto, memoized, reference
+from . import auto, reference
+from .memoized import engine as memoized
 
 if TYPE_CHECKING:
     from .distributed.engine import SparkOptions
@@ -83,7 +84,7 @@ def explore(
         **resources,
     )
     if (symmetric := system.symmetric_model(model)) is not None:
-        from roamcheck.checker.symmetry.reduction import as_reduced
+        from .symmetry.reduction import as_reduced
 
         return as_reduced(engine(symmetric, reduce=False), symmetric)  # no partial-order reduction
     return (
@@ -106,7 +107,7 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
                     raise UsageError(problem)
                 LOG.warning("warning: %s", problem)
     elif options.checkpoint is not None:
-        from .compiled.checkpoint import Checkpoint  # loads numpy
+        from .compiled.storage.checkpoint import Checkpoint  # loads numpy
         from .observations import Observations
 
         inputs = checkpoint_inputs(system, model, reduce, options.fingerprint_bits)
@@ -165,7 +166,7 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
     """Return the manifest in the checkpoint folder, or None if there is none."""
     if options.checkpoint is None:
         return None
-    from .compiled.manifest import MANIFEST
+    from .compiled.storage.manifest import MANIFEST
 
     path = Path(options.checkpoint) / MANIFEST
     return path if path.exists() else None
@@ -174,8 +175,8 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
 def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
     """Return the contents of the checkpoint's manifest; empty if it is missing or damaged."""
     if (path := checkpoint_file(options)) is not None:
-        from .compiled.manifest import read_checkpoint
-        from .compiled.store import StoreError
+        from .compiled.storage.manifest import read_checkpoint
+        from .compiled.storage.store import StoreError
 
         with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
             return read_checkpoint(path)[1]

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from .compiled import cache
 from .compiled.estimate import estimate_total_states
-from .memoized import MemoizedSearch
+from .memoized.engine import MemoizedSearch
 
 LOAD_SECONDS, COMPILE_SECONDS = 0.6, 20.0
 # What the kernels save per state, per transition, and per edge of a liveness check.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from roamcheck.checker.networks import NetworkSystem
+from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.system import System
 from roamcheck.model.interface import Model
 

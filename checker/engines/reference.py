@@ -16,7 +16,7 @@ from time import monotonic
 from roamcheck.checker.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
 from roamcheck.checker.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.liveness.recurrence import check_recurrence
-from roamcheck.checker.verdict import (
+from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
     NETWORK_KINDS,
@@ -40,7 +40,7 @@ from roamcheck.model.interface import (
     StepKind,
     fire,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 from .stopping import is_outcome_decided
 from .system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available

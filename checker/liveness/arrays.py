@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled import scc
+from roamcheck.checker.engines.compiled.cycles import scc
 from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates, group_rows
 from roamcheck.model.interface import Model, Predicate, Value, step_input
-from roamcheck.spec.identity import ExactTuple
+from roamcheck.nodes.values.identity import ExactTuple
 
 from .array_region import ArrayRegion
 from .edge_arrays import EdgeArrays, run_bounds

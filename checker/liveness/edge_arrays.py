@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled import scc
+from roamcheck.checker.engines.compiled.cycles import scc
 from roamcheck.checker.engines.compiled.kernels.arrays import I32, U16, Integers, Mask
 
 

@@ -11,8 +11,8 @@ from operator import itemgetter
 from typing import Any, Protocol, TypeAlias
 
 from roamcheck.model.interface import Model, Predicate, State, step_input
-from roamcheck.spec.identity import ExactTuple
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.nodes.violation import Violation
 
 from .fairness import Fairness
 from .lasso import Edge, FairRegion

@@ -10,9 +10,9 @@ from functools import cache, partial
 from math import inf
 from typing import Any, TypeAlias
 
-from roamcheck.checker.verdict import Counterexample, nontermination
+from roamcheck.checker.verdicts.verdict import Counterexample, nontermination
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 from .fairness import Fairness
 from .lasso import VISIT, FairRegion, shortest_lasso

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcheck.checker.verdict import RECURRENCE_KINDS, Counterexample
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Counterexample
 from roamcheck.model.interface import Property, PropertyKind, StepKind
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 from .graph import Search, cyclic_sccs
 

@@ -11,10 +11,10 @@ from dataclasses import is_dataclass, replace
 from time import monotonic
 from typing import Any
 
-from roamcheck.checker.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.sampling.monitor import Monitor
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.sampling.monitor import Monitor
 from roamcheck.model.interface import Property, PropertyKind
-from roamcheck.spec.snapshot import Snapshot
+from roamcheck.nodes.values.snapshot import Snapshot
 
 from .fault_search import Exploration, FaultSearch, Visit
 from .matching import Cursor, Match, MonitorFailure

@@ -16,7 +16,7 @@ from time import monotonic
 from typing import Any
 
 from roamcheck.model.interface import State, state_after
-from roamcheck.spec.identity import ExactTuple
+from roamcheck.nodes.values.identity import ExactTuple
 
 from .fault_steps import FaultSteps, Stage
 from .matching import Cursor, Match, MonitorFailure, copy_cursor

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from operator import eq
 from typing import Any, NamedTuple
 
-from roamcheck.checker.failures import format_error, is_handler_failure, summarize
+from roamcheck.checker.verdicts.failures import format_error, is_handler_failure, summarize
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import GROUND, NodeLayout
@@ -25,8 +25,8 @@ from roamcheck.model.interface import (
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.codec import matches
 from roamcheck.model.runtime.log import RAISED, LogCodec, actor_of, log_line
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.identity import ExactTuple
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.values.identity import ExactTuple
 
 from .reader import Line, Log
 

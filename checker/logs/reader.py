@@ -13,11 +13,11 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcheck.checker.filenames import LOG_SUFFIX, log_file_name
-from roamcheck.checker.files import FileError, detect_encoding, read_text
-from roamcheck.checker.jsonlines import parse_object, without_comments
+from roamcheck.checker.storage.filenames import LOG_SUFFIX, log_file_name
+from roamcheck.checker.storage.files import FileError, detect_encoding, read_text
+from roamcheck.checker.storage.jsonlines import parse_object, without_comments
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
-from roamcheck.spec.quoting import show
+from roamcheck.nodes.quoting import show
 
 from .marker import reject_newer_log
 

@@ -17,11 +17,11 @@ from functools import cached_property
 from math import inf
 from time import monotonic
 
-from roamcheck.checker.failures import is_handler_failure, summarize
+from roamcheck.checker.verdicts.failures import is_handler_failure, summarize
 from roamcheck.model.compiler.text import ADDRESS
 from roamcheck.model.interface import Disabled, State, fire, state_after
 from roamcheck.model.pubsub.world import World
-from roamcheck.spec.identity import identity
+from roamcheck.nodes.values.identity import identity
 
 from .matching import Cursor, Match, Matcher, Mismatch, MonitorFailure, copy_cursor
 from .reader import Line

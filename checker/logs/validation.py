@@ -15,21 +15,21 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.filenames import log_file_name
-from roamcheck.checker.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.sampling.monitor import Finding, Monitor
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.sampling.monitor import Finding, Monitor
+from roamcheck.checker.storage.filenames import log_file_name
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import ExitCode
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import log_codec
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.violation import Violation
 
 from .evidence import find_replacements
 from .fault_search import FaultSearch

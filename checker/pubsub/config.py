@@ -16,9 +16,7 @@ from roamcheck.model.pubsub.bounds import has_ring
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World, effective_assumptions
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Move, Scenario
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import (

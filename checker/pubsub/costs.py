@@ -21,16 +21,14 @@ from math import inf
 from time import monotonic
 from typing import Any, NamedTuple, cast, get_args
 
-from roamcheck.checker.engines.memo_tables import Row
-from roamcheck.checker.engines.memoized import MemoizedSearch
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
 from roamcheck.checker.liveness.graph import Adjacency, cyclic_sccs
-from roamcheck.checker.verdict import Progress
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Slot, State, Step, fire
 from roamcheck.model.pubsub.build import build
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.fields import field_hints
 from roamcheck.spec.messages import KINDS, EventId, Frame, Message, PubFor, Rep, kind
 

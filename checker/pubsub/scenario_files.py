@@ -5,10 +5,10 @@ from __future__ import annotations
 import difflib
 from importlib import resources
 
-from roamcheck.checker.files import FileError, exists, read_text
+from roamcheck.checker.storage.files import FileError, exists, read_text
 from roamcheck.model.scenario import Scenario, parse_scenario
+from roamcheck.nodes.quoting import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-from roamcheck.spec.quoting import printable
 
 from .config import KNOWN_READINGS
 

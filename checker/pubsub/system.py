@@ -8,10 +8,10 @@ from functools import cached_property
 from types import ModuleType
 from typing import Any, Self
 
-from roamcheck.checker.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.system import System, T, json_digest
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdict import Exploration, NotApplicable, Verdict
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
+from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.formats import SCENARIO_MANIFEST
 from roamcheck.model.interface import Measure, Model, StepKind
@@ -22,7 +22,7 @@ from roamcheck.model.pubsub.world import World, effective_assumptions
 from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.model.scenario import as_data, to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
-from roamcheck.spec.errors import UsageError
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 

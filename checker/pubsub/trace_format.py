@@ -13,8 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
-from roamcheck.checker.failures import NO_EXCEPTION
-from roamcheck.checker.jsonlines import content_lines, encode_line, without_comments
+from roamcheck.checker.storage.jsonlines import content_lines, encode_line, without_comments
 from roamcheck.checker.traces.recording import (
     RecordedHeader,
     RecordedStep,
@@ -22,6 +21,7 @@ from roamcheck.checker.traces.recording import (
     is_same_violation,
 )
 from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model import formats
 from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data
 from roamcheck.model.interface import State
@@ -39,13 +39,12 @@ from roamcheck.model.scenario import (
 )
 from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.model.scenario.tables import FieldError, Table, format_path
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.violation import Violation
 from roamcheck.spec.filters import NAME
 from roamcheck.spec.properties import PROPERTIES, RUN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
-from roamcheck.spec.quoting import printable, show
 from roamcheck.spec.readings import (
     ALL_READINGS,
     PRINTED,
@@ -54,7 +53,6 @@ from roamcheck.spec.readings import (
     Readings,
     require_applicable,
 )
-from roamcheck.spec.violation import Violation
 
 from .config import KNOWN_READINGS, ScenarioConfig
 from .trace_migration import find_correction, legacy_value, upgrade_message

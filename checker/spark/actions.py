@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from uuid import uuid4
 
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
-from roamcheck.spec.errors import EngineSetupError
+from roamcheck.nodes.errors import EngineSetupError
 
 from .failures import translate_spark_error
 from .session import is_connect

@@ -47,7 +47,7 @@ def main() -> None:
         with suppress(Exception):
             import_module(name)
     with suppress(Exception):
-        import_module("roamcheck.checker.pubsub.sweep.worker").worker_caches()
+        import_module("roamcheck.checker.sweeps.scenarios.worker").worker_caches()
     with suppress(Exception):
         import_module("roamcheck.checker.spark.daemon").warm_up_worker()  # not __main__'s copy
     manager()

@@ -9,8 +9,8 @@ from functools import cache
 from importlib import metadata
 
 from roamcheck import __version__
-from roamcheck.checker import sources
-from roamcheck.spec.errors import EngineSetupError, RoamcheckError
+from roamcheck.checker.storage import sources
+from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 # These must have the same version on driver and executors, as must Python and roamcheck.
 PACKAGES = ("numpy", "numba", "pyarrow")

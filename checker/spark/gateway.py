@@ -19,9 +19,7 @@ from time import monotonic, sleep
 
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.spec.errors import (
-    EngineSetupError,
-)
+from roamcheck.nodes.errors import EngineSetupError
 
 MIN_JAVA_VERSION = 17  # required by Spark 4
 STARTUP_TIMEOUT = 60  # seconds

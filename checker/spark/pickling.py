@@ -25,8 +25,8 @@ from typing import Any
 from pyspark import cloudpickle
 from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_CLASS as CLASS_IDS
 
-from roamcheck.checker.failures import summarize
-from roamcheck.checker.projects import is_user_path, top_level
+from roamcheck.checker.verdicts.failures import summarize
+from roamcheck.nodes.analysis.origins import is_user_path, top_level
 
 from .bundle import DYNAMIC_IMPORT, NEVER_SHIPPED, Bundle, BundleBuilder
 from .failures import ShippingError

@@ -19,8 +19,8 @@ from uuid import uuid4
 
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.scratch import scratch
-from roamcheck.spec.errors import EngineSetupError, UsageError
+from roamcheck.checker.storage.scratch import scratch
+from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error
 from .gateway import Gateway, spark_home

@@ -16,13 +16,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
-from roamcheck.checker import loader
-from roamcheck.checker.factories import as_params
-from roamcheck.checker.networks import ASSUMPTIONS, NetworkSystem
-from roamcheck.checker.projects import Project, is_user_path
+from roamcheck.checker.loading import loader
+from roamcheck.checker.loading.factories import as_params
+from roamcheck.checker.loading.networks import ASSUMPTIONS, NetworkSystem
+from roamcheck.checker.loading.projects import Project
 from roamcheck.checker.system import System, json_digest
 from roamcheck.model.scenario import Scenario, as_data
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.analysis.origins import is_user_path
+from roamcheck.nodes.errors import ModelError
 
 from .bundle import Bundle, BundleBuilder
 from .failures import ShippingError as ShippingError

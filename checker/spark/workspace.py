@@ -18,8 +18,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
 
-from roamcheck.checker.projects import Project, top_level
-from roamcheck.checker.scratch import scratch
+from roamcheck.checker.loading.projects import Project
+from roamcheck.checker.storage.scratch import scratch
+from roamcheck.nodes.analysis.origins import top_level
 
 from .bundle import MAX_DATA_BYTES, Bundle
 from .failures import ShippingError

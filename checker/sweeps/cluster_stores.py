@@ -15,11 +15,11 @@ from uuid import uuid4
 
 import pyarrow as pa
 
-from roamcheck.checker.files import FileError
 from roamcheck.checker.spark.actions import run_with_progress
 from roamcheck.checker.spark.failures import summarize_error
-from roamcheck.spec.errors import RoamcheckError
-from roamcheck.spec.quoting import printable
+from roamcheck.checker.storage.files import FileError
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.quoting import printable
 
 from . import frames, store
 from .schema import IDENTITY, JOBS, VIOLATIONS, Row

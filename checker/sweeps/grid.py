@@ -8,8 +8,8 @@ from itertools import islice, product
 from math import prod
 from typing import Any
 
-from roamcheck.checker.factories import BOOLEANS, param_texts, parse_literal
-from roamcheck.spec.errors import UsageError
+from roamcheck.checker.loading.factories import BOOLEANS, param_texts, parse_literal
+from roamcheck.nodes.errors import UsageError
 
 RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")
 MAX_COMBINATIONS = 100_000

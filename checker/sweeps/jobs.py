@@ -12,7 +12,7 @@ from itertools import islice
 from time import monotonic
 from typing import Any
 
-from roamcheck.spec.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 from .schema import Row
 

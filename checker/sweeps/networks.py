@@ -7,15 +7,15 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import ClassVar
 
-from roamcheck.checker.factories import as_params
-from roamcheck.checker.loader import Target
-from roamcheck.checker.networks import NetworkSystem
-from roamcheck.checker.objects.handover import require_libraries
+from roamcheck.checker.loading.factories import as_params
+from roamcheck.checker.loading.libraries import require_libraries
+from roamcheck.checker.loading.loader import Target
+from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.result import Result
-from roamcheck.checker.resume import SOURCES
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
+from roamcheck.checker.storage.resume import SOURCES
 from roamcheck.checker.system import System
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .grid import Point
 from .jobs import Job, JobList, signature

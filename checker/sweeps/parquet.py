@@ -12,7 +12,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.files import FileError
+from roamcheck.checker.storage.files import FileError
 
 from .schema import Row
 

@@ -9,13 +9,13 @@ from typing import ClassVar
 
 from roamcheck import __version__
 from roamcheck.checker.check import check_system
-from roamcheck.checker.exit_code import ExitCode
+from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, search_system
 from roamcheck.checker.options import EngineOptions, SamplingOptions, require_integer
 from roamcheck.checker.result import PropertyResult, Result
-from roamcheck.checker.sampling.search import import_hypothesis_guide, search_system
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import Violated
-from roamcheck.spec.errors import RoamcheckError, UsageError
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 from .jobs import Job, describe_job_error, signature
 from .schema import Row

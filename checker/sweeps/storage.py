@@ -10,8 +10,8 @@ from urllib.parse import unquote
 
 import pyarrow as pa
 
-from roamcheck.checker.files import FileError
-from roamcheck.spec.quoting import printable
+from roamcheck.checker.storage.files import FileError
+from roamcheck.nodes.quoting import printable
 
 from .cluster_stores import RemoteStore as RemoteStore
 from .local_store import LocalStore as LocalStore

@@ -22,14 +22,14 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
-from roamcheck.checker.files import FileError
-from roamcheck.checker.jsonlines import parse_object
-from roamcheck.checker.manifests import reject_newer
-from roamcheck.checker.resume import require_resumable
-from roamcheck.checker.sources import version
 from roamcheck.checker.spark.actions import task_slots
+from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.storage.jsonlines import parse_object
+from roamcheck.checker.storage.manifests import reject_newer
+from roamcheck.checker.storage.resume import require_resumable
+from roamcheck.checker.storage.sources import version
 from roamcheck.model import formats
-from roamcheck.spec.quoting import show
+from roamcheck.nodes.quoting import show
 
 from .schema import Row
 

@@ -11,8 +11,8 @@ from itertools import count
 from tempfile import TemporaryFile
 from typing import Any
 
-from roamcheck.checker.exit_code import ExitCode, worst
-from roamcheck.spec.errors import RoamcheckError
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.nodes.errors import RoamcheckError
 
 from .jobs import Job, JobFunction, JobList, signature
 from .pipeline import ProgressCallback, run_jobs

@@ -8,8 +8,8 @@ from functools import cache
 from typing import Any
 
 from roamcheck.model.interface import Disabled, State, fire
+from roamcheck.nodes.interface import NodeState, Sends
 from roamcheck.spec.aodv import Router, Rreq
-from roamcheck.spec.node import NodeState, Sends
 
 from .trace import TraceStep
 

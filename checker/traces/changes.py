@@ -9,9 +9,9 @@ from typing import Any
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.text import stable_repr, stable_str
 from roamcheck.model.interface import Value
-from roamcheck.spec.identity import identity, index_of, is_same, node_identity
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.snapshot import Snapshot
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
+from roamcheck.nodes.values.snapshot import Snapshot
 
 from .display import display_change
 from .paths import diff_paths

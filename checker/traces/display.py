@@ -7,7 +7,7 @@ translated here, for display only.
 
 import re
 
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 _DISPLAY_TEXTS = {
     "a run goes on for ever": "the execution never terminates",

@@ -8,13 +8,13 @@ from dataclasses import fields, is_dataclass
 from enum import Enum
 from typing import Any
 
-from roamcheck.checker.failures import INDENT
-from roamcheck.checker.jsonlines import encode_line
+from roamcheck.checker.storage.jsonlines import encode_line
 from roamcheck.checker.text import escape_controls
+from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import State
-from roamcheck.spec.identity import attributes
-from roamcheck.spec.node import ClockedState
-from roamcheck.spec.snapshot import Packet, Snapshot
+from roamcheck.nodes.interface import ClockedState
+from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
 from . import fates
 from .fates import CUT_OFF, DELIVERED, DROPPED, FATE_TEXTS, HELD, RETURNED

@@ -16,8 +16,8 @@ from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step
-from roamcheck.spec.identity import identity, index_of, is_same
-from roamcheck.spec.node import NodeState, method_of
+from roamcheck.nodes.interface import NodeState, method_of
+from roamcheck.nodes.values.identity import identity, index_of, is_same
 
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, QueueKey

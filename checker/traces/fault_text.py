@@ -10,7 +10,7 @@ from roamcheck.model.compiler.dialling import Request
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model
-from roamcheck.spec.node import NodeState
+from roamcheck.nodes.interface import NodeState
 
 from .changes import Change, diff_multiset
 from .elapsed import format_seconds, tick_seconds

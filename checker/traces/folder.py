@@ -6,9 +6,9 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.filenames import safe_stem
-from roamcheck.checker.files import FileError, read_text, write_text
-from roamcheck.checker.jsonlines import content_lines, parse_object
+from roamcheck.checker.storage.filenames import safe_stem
+from roamcheck.checker.storage.files import FileError, read_text, write_text
+from roamcheck.checker.storage.jsonlines import content_lines, parse_object
 from roamcheck.model.formats import newer_version_problem
 
 from .trace import Trace

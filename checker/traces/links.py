@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step
-from roamcheck.spec.node import NodeState
+from roamcheck.nodes.interface import NodeState
 
 from .published import is_published_node
 

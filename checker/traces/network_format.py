@@ -14,16 +14,16 @@ from types import NoneType
 from typing import Any
 
 from roamcheck import __version__
-from roamcheck.checker import jsonlines
-from roamcheck.checker.files import FileError
-from roamcheck.checker.manifests import reject_newer
-from roamcheck.checker.verdict import NOT_QUIESCENT
+from roamcheck.checker.storage import jsonlines
+from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.storage.manifests import reject_newer
+from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
-from roamcheck.spec.identity import canonical
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.values.identity import canonical
+from roamcheck.nodes.violation import Violation
 
 from .network_corrections import former_states, had_label
 from .recording import RecordedHeader, RecordedStep, Recording

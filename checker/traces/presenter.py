@@ -8,18 +8,18 @@ from dataclasses import dataclass
 from io import StringIO
 from typing import Any
 
-from roamcheck.checker.failures import INDENT, summarize
+from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.timers import FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.identity import index_of, is_same
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.outcomes import HandlerCall
-from roamcheck.spec.snapshot import Snapshot, unpack
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.identity import index_of, is_same
+from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from . import fates, fault_text
 from .changes import Change, diff_multiset, diff_queue, diff_values, display_value

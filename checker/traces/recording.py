@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.model.interface import Model, State
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 from .trace import TraceStep
 

@@ -7,14 +7,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from roamcheck.checker.failures import NO_EXCEPTION, is_handler_failure, summarize
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import Counterexample
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
-from roamcheck.spec.errors import ReplayMismatch
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.snapshot import Snapshot
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.violation import Violation
 
 from .display import display_violation
 from .elapsed import is_tick, tick_seconds

@@ -15,16 +15,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
 
-from roamcheck.checker.failures import INDENT, NO_EXCEPTION, summarize, user_frames
-from roamcheck.checker.files import write_text
 from roamcheck.checker.html import html_table
+from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.text import escape_controls
+from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.snapshot import Snapshot, unpack
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.values.snapshot import Snapshot, unpack
+from roamcheck.nodes.violation import Violation
 
 from .changes import Change, display_value
 from .display import display_violation

@@ -10,9 +10,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Generic, TypeVar
 
-from roamcheck.checker.failures import is_handler_failure
 from roamcheck.checker.liveness.fairness import Fairness
-from roamcheck.checker.verdict import RECURRENCE_KINDS, nontermination
+from roamcheck.checker.verdicts.failures import is_handler_failure
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, nontermination
 from roamcheck.model.interface import (
     Disabled,
     Model,
@@ -25,8 +25,8 @@ from roamcheck.model.interface import (
     fire,
     step_input,
 )
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.violation import Violation
 
 S = TypeVar("S", bound=Hashable)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcheck.model.interface import Disabled, Step, StepKind
-from roamcheck.spec.errors import HandlerError
+from roamcheck.nodes.errors import HandlerError
 
 from .execution import Outcome
 from .steps import SlotValues, StepFactory

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.model.interface import Predicate, Value
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 OUTSIDE_CONSTRAINT = Violation("beyond the bound")
 

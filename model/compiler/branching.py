@@ -16,7 +16,7 @@ from roamcheck.model.interface import (
     StepContext,
     Value,
 )
-from roamcheck.spec.identity import ExactTuple, identity
+from roamcheck.nodes.values.identity import ExactTuple, identity
 
 from .execution import Outcome
 from .layout import NodeLayout, SlotName

@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL
-from roamcheck.spec.identity import serialized_as
+from roamcheck.nodes.values.identity import serialized_as
 
 
 @serialized_as("Left")

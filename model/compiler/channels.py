@@ -7,12 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Value
-from roamcheck.spec.identity import (
-    distinct,
-    identity,
-    index_of,
-    memoize,
-)
+from roamcheck.nodes.values.identity import distinct, identity, index_of, memoize
 
 from .text import digest_text
 

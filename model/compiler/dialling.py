@@ -7,7 +7,7 @@ from itertools import chain
 
 from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
-from roamcheck.spec.node import Close, Open
+from roamcheck.nodes.interface import Close, Open
 
 from .channels import payload, with_payload
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from numbers import Number
 from typing import Any
 
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 MICROSECONDS = 1_000_000  # in a second
 UNITS = ((MICROSECONDS, "s"), (1_000, "ms"), (1, "µs"))

@@ -12,12 +12,9 @@ from typing import Any, NamedTuple, Self
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
-from roamcheck.spec.errors import (
-    ModelError,
-    RebuildModel,
-)
-from roamcheck.spec.node import Close, Note, Open
-from roamcheck.spec.sends import Raised, ResetTimer
+from roamcheck.nodes.errors import ModelError, RebuildModel
+from roamcheck.nodes.interface import Close, Note, Open
+from roamcheck.nodes.sends import Raised, ResetTimer
 
 from .channels import payload
 from .dialling import make_request

@@ -14,12 +14,10 @@ from typing import Any
 
 from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.node import (
-    NodeState,
-)
-from roamcheck.spec.sends import ResetTimer
-from roamcheck.spec.snapshot import NO_OBJECTS
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.values.snapshot import NO_OBJECTS
 
 Channel = tuple[str, str]  # sender, receiver
 # Identifies a slot. Besides a node, a channel and the constants below, there are ("back", u, v) for

@@ -24,13 +24,10 @@ from roamcheck.model.network import (
     Move,
     Network,
 )
-from roamcheck.spec.errors import (
-    HandlerError,
-    ModelError,
-)
-from roamcheck.spec.identity import distinct, identity
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.snapshot import NO_OBJECTS, ObjectLayer
+from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import distinct, identity
+from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer
 
 from .actions import action_steps
 from .branching import EffectCache

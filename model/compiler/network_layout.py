@@ -22,13 +22,19 @@ from roamcheck.model.network import (
     Tell,
     Walk,
 )
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.handlers import METHODS, handler_error
-from roamcheck.spec.identity import attributes, encode_tuple, identity, memoize, node_identity
-from roamcheck.spec.mutation import MutationGuard
-from roamcheck.spec.node import NodeState, call_actions, call_timers, method_of
-from roamcheck.spec.sends import FIFO, SendOrder
-from roamcheck.spec.set_order import call_order_free
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.mutation import MutationGuard
+from roamcheck.nodes.handlers import METHODS, handler_error
+from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
+from roamcheck.nodes.sends import FIFO, SendOrder
+from roamcheck.nodes.values.identity import (
+    attributes,
+    encode_tuple,
+    identity,
+    memoize,
+    node_identity,
+)
+from roamcheck.nodes.values.set_order import call_order_free
 
 from .budget import NetworkBudget
 from .channels import append_distinct, append_unordered

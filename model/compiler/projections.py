@@ -8,10 +8,10 @@ from dataclasses import dataclass, field, is_dataclass, replace
 from typing import Any
 
 from roamcheck.model.interface import Projection, Slot
-from roamcheck.spec.field_reads import NodeReads, field_getter, fields_behind, node_reads
-from roamcheck.spec.identity import encode_tuple, identity
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.snapshot import ObjectLayer, is_snapshot, node_class
+from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import encode_tuple, identity
+from roamcheck.nodes.values.snapshot import ObjectLayer, is_snapshot, node_class
 
 from .layout import has_tag
 from .network_compiler import NetworkCompiler

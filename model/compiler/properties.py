@@ -18,9 +18,9 @@ from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.snapshot import node_class, unpack
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.snapshot import node_class, unpack
+from roamcheck.nodes.violation import Violation
 
 from .bounds import OUTSIDE_CONSTRAINT
 from .channels import payload

@@ -29,7 +29,7 @@ from roamcheck.model.network import (
     Change,
     PermanentReason,
 )
-from roamcheck.spec.identity import ExactTuple, distinct, is_same, memoize
+from roamcheck.nodes.values.identity import ExactTuple, distinct, is_same, memoize
 
 from .branching import NO_DEFERRAL, EffectCache, NodeAction, Outcomes
 from .branching import Act as Act

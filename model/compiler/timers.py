@@ -7,9 +7,9 @@ from dataclasses import replace
 from functools import cache
 
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.identity import memoize
-from roamcheck.spec.node import NodeState
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import memoize
 
 from .execution import Outcome
 from .layout import Accesses, Channel, NodeLayout

@@ -7,14 +7,11 @@ from dataclasses import fields, is_dataclass
 from typing import Any
 
 from roamcheck.model.network import CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.handlers import METHODS
-from roamcheck.spec.lint import (
-    class_errors,
-    uncalled_handlers,
-)
-from roamcheck.spec.outcomes import require_hashable
-from roamcheck.spec.snapshot import Snapshot
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.lint import class_errors, uncalled_handlers
+from roamcheck.nodes.handlers import METHODS
+from roamcheck.nodes.outcomes import require_hashable
+from roamcheck.nodes.values.snapshot import Snapshot
 
 from .fault_options import fault_option_errors, is_budget
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.scenario import Scenario
-from roamcheck.spec.identity import serialized_as
+from roamcheck.nodes.values.identity import serialized_as
 from roamcheck.spec.messages import SubscriberId
 
 FREE_BUDGETS = (

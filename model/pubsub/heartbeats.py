@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from roamcheck.model.scenario import Scenario
+from roamcheck.nodes.values.identity import serialized_as
 from roamcheck.spec.heartbeats import Heartbeat, Member
-from roamcheck.spec.identity import serialized_as
 from roamcheck.spec.messages import BrokerId
 
 from .overlay import Link, Overlay, initial_overlay, link

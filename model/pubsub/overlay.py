@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from roamcheck.model.scenario import Scenario
-from roamcheck.spec.identity import serialized_as
+from roamcheck.nodes.values.identity import serialized_as
 from roamcheck.spec.messages import BrokerId
 
 Link = tuple[BrokerId, BrokerId]  # in name order

@@ -7,12 +7,12 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
+from roamcheck.nodes.violation import Violation
 from roamcheck.spec import heartbeats as h
 from roamcheck.spec import properties as p
 from roamcheck.spec.messages import BrokerId, EventId, FilterId
 from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.state import Broker, Subscriber
-from roamcheck.spec.violation import Violation
 
 from .heartbeats import HeartbeatOverlay
 from .overlay import Overlay

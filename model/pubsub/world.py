@@ -27,6 +27,7 @@ from roamcheck.model.compiler.steps import StepFactory
 from roamcheck.model.network import Change
 from roamcheck.model.scenario import Assumptions, Scenario
 from roamcheck.model.scenario.data import BROKERS_APART
+from roamcheck.nodes.interface import LATER
 from roamcheck.spec.filters import matches
 from roamcheck.spec.messages import (
     EVENT_MESSAGES,
@@ -37,7 +38,6 @@ from roamcheck.spec.messages import (
     PublisherId,
     SubscriberId,
 )
-from roamcheck.spec.node import LATER
 from roamcheck.spec.protocols import OVERLAY, Protocol
 from roamcheck.spec.pubsub import Gone, Party, family, party
 from roamcheck.spec.readings import Readings

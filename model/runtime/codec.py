@@ -22,8 +22,8 @@ from typing import Any
 from roamcheck.model.compiler.channels import sort_key
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_layout import NetworkLayout
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.identity import attributes, is_same, memoize
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.identity import attributes, is_same, memoize
 
 from .definitions import definitions, is_reference
 

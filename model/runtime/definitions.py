@@ -18,8 +18,8 @@ from importlib import import_module
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from roamcheck.spec.identity import SCALARS, attributes, canonical, is_standard
-from roamcheck.spec.snapshot import Packet, Snapshot, node_class
+from roamcheck.nodes.values.identity import SCALARS, attributes, canonical, is_standard
+from roamcheck.nodes.values.snapshot import Packet, Snapshot, node_class
 
 
 def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:

@@ -1,4 +1,4 @@
-"""What a running node needs from a live object. `checker/objects/running.py` implements it."""
+"""What a running node needs from a live object. `model/classes/running.py` implements it."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import Any, Protocol
 
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.spec.node import NodeState, call_actions, call_timers
-from roamcheck.spec.snapshot import Snapshot
+from roamcheck.nodes.interface import NodeState, call_actions, call_timers
+from roamcheck.nodes.values.snapshot import Snapshot
 
 
 class RandomSource(Protocol):

@@ -14,9 +14,9 @@ from roamcheck.model.compiler.layout import NodeLayout, SlotName
 from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.encoding import field_to_data, message_from_data, to_data
 from roamcheck.model.pubsub.world import World
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.spec.pubsub import BrokerNode, Wish
-from roamcheck.spec.snapshot import Snapshot
 
 from .object_codec import network_codec
 

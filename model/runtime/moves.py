@@ -17,7 +17,7 @@ from roamcheck.model.network import Change, Crash, Heal, Move, Partition, Restar
 from roamcheck.model.pubsub.build import overlay_steps
 from roamcheck.model.pubsub.moves import moves
 from roamcheck.model.pubsub.world import World
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .faults import TIMEOUT, uses_tcp
 from .log import actor_of

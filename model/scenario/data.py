@@ -9,12 +9,10 @@ from typing import Final
 from roamcheck.model import formats
 from roamcheck.model.worlds import ASSUMPTIONS as ASSUMPTIONS
 from roamcheck.model.worlds import WORLDS as WORLDS
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import printable
 from roamcheck.spec.filters import Attributes, Filter
 from roamcheck.spec.messages import KINDS, Earlier, Frame
-from roamcheck.spec.quoting import printable
 from roamcheck.spec.readings import SINCE_TIMESTAMP
 
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]

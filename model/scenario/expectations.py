@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any, Final
 
+from roamcheck.nodes.quoting import show
 from roamcheck.spec.properties import PROPERTIES
-from roamcheck.spec.quoting import show
 from roamcheck.spec.readings import NAMED_SETS
 
 from .data import Expectation, Expected

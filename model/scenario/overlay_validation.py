@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from roamcheck.nodes.quoting import show
 from roamcheck.spec.heartbeats import priority
-from roamcheck.spec.quoting import show
 
 from .data import Scenario
 from .tables import FieldError, choices_hint, format_names

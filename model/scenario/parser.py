@@ -12,13 +12,13 @@ from dataclasses import fields
 from typing import Final
 
 from roamcheck.model import formats
+from roamcheck.nodes.quoting import printable, show
 from roamcheck.spec.filters import (
     Filter,
     FilterError,
     parse_attributes,
     parse_filter,
 )
-from roamcheck.spec.quoting import printable, show
 
 from .data import (
     ASSUMPTIONS,

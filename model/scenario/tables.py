@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from difflib import get_close_matches
 
+from roamcheck.nodes.quoting import show
 from roamcheck.spec.filters import NAME, NAME_RULE
-from roamcheck.spec.quoting import show
 
 KeyPath = tuple[str | int, ...]  # keys and list indices from the top of the file
 

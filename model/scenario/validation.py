@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterator, Mapping
 
+from roamcheck.nodes.quoting import show
 from roamcheck.spec.filters import matches, satisfiable
-from roamcheck.spec.quoting import show
 
 from .data import Move, Scenario
 from .overlay_validation import check_leaders, check_overlay, overlay_warnings

@@ -12,13 +12,13 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, Self
 
+from roamcheck.nodes.errors import RoamcheckError, UsageError
+from roamcheck.nodes.quoting import show
 from roamcheck.server.peers_file import format_address
 from roamcheck.server.secret import read_secret
 from roamcheck.spec.algorithms import clients
-from roamcheck.spec.errors import RoamcheckError, UsageError
 from roamcheck.spec.filters import NAME, NAME_RULE
 from roamcheck.spec.messages import Pub
-from roamcheck.spec.quoting import show
 
 from . import content
 from .codec import Probe

@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields
 from typing import Any
 
+from roamcheck.nodes.quoting import show
 from roamcheck.spec import messages as m
 from roamcheck.spec.filters import NAME, NAME_RULE
-from roamcheck.spec.quoting import show
 
 from .content import MAX_INTEGER, decode_filter, validate_event
 

@@ -15,11 +15,11 @@ from functools import lru_cache
 from math import isfinite
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import show
 from roamcheck.spec import filters
-from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import EventId, FilterId
 from roamcheck.spec.pubsub import family
-from roamcheck.spec.quoting import show
 from roamcheck.spec.readings import PRINTED, REPAIRED
 from roamcheck.spec.rules import Rules
 

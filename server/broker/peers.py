@@ -9,11 +9,11 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any
 
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.quoting import show
 from roamcheck.server.control import Address
 from roamcheck.server.peers_file import EXAMPLE, parse_address, read_peers_file
-from roamcheck.spec.errors import UsageError
 from roamcheck.spec.filters import NAME, NAME_RULE
-from roamcheck.spec.quoting import show
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from roamcheck.spec.algorithms.mftr_alg1_turns import greeted
+from roamcheck.spec.repaired.mftr_alg1_turns import greeted
 
 from .codec import Echo, Probe
 from .router import Router

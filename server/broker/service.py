@@ -7,12 +7,12 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
+from roamcheck.nodes.quoting import show
 from roamcheck.server import auth
 from roamcheck.server.peers_file import format_address
 from roamcheck.server.wire import MAX_LINE_BYTES, Connection
-from roamcheck.spec.algorithms.mftr_alg1_turns import greeted
 from roamcheck.spec.messages import BmigOnce, Pub, PubFor, Sub, SubscriberId, Turn
-from roamcheck.spec.quoting import show
+from roamcheck.spec.repaired.mftr_alg1_turns import greeted
 
 from . import codec
 from .content import MAX_FILTERS, validated_attributes

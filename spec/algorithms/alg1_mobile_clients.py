@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from roamcheck.spec.baselines.single_matching import on_pub as on_pub_once
 from roamcheck.spec.messages import Filters, Interface, Mig, Pub, Sub, Uns
 from roamcheck.spec.rules import Reaction, Rules, broadcast, neighbour_towards
 from roamcheck.spec.state import Broker, Send
 
 from .alg2_replay import send_queued_messages
-from .single_matching import on_pub as on_pub_once
 
 NOT_MODELLED: dict[str, str] = {}
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from roamcheck.nodes.violation import Violation
 from roamcheck.spec.messages import (
     BmigOnce,
     BsubClaim,
@@ -19,7 +20,6 @@ from roamcheck.spec.messages import (
     Turn,
     UnsSince,
 )
-from roamcheck.spec.violation import Violation
 
 from .state import JOINER, ArrowBroker
 

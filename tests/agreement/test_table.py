@@ -15,10 +15,11 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.engines import auto
-from roamcheck.checker.engines.compiled import memory, workers
+from roamcheck.checker.engines.compiled import workers
 from roamcheck.checker.engines.compiled.reduction import heuristic
+from roamcheck.checker.engines.compiled.storage import memory
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
-from roamcheck.checker.verdict import Holds, Violated
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES
 from support.commands import roamcheck

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import ModelError, Network, Node, Tell, check, load, replay, search
-from roamcheck.app.explorer.condition import ConditionError
-from roamcheck.app.explorer.explorer import Explorer
+from roamcheck.app.pages.condition import ConditionError
+from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker import check as pipeline
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.paths import diff_paths, prefixes

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from roamcheck.app.commands import lists
+from roamcheck.app.commands.papers import lists
 from roamcheck.checker.engines import auto
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS

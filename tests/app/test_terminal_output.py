@@ -11,7 +11,7 @@ from phone import Phone
 from roamcheck import Network, Tell, check
 from roamcheck.app import report
 from roamcheck.app.commands import check as check_command
-from roamcheck.app.commands import lists
+from roamcheck.app.commands.papers import lists
 from roamcheck.app.output import GuardedStream
 from support.commands import roamcheck
 

@@ -12,11 +12,11 @@ import pytest
 
 import roamcheck
 from roamcheck import Network, Tell
-from roamcheck.checker import watchdog
 from roamcheck.checker.engines import reference, system_memory
-from roamcheck.checker.engines.compiled import memory
+from roamcheck.checker.engines.compiled.storage import memory
+from roamcheck.checker.loading import watchdog
 from roamcheck.checker.sweeps.grid import expand_grid
-from roamcheck.spec.errors import ModelError, UsageError
+from roamcheck.nodes.errors import ModelError, UsageError
 
 
 def spin():
@@ -148,7 +148,7 @@ sys.modules["resource"] = sys.modules["fcntl"] = None
 del signal.SIGHUP, signal.SIGALRM, signal.SIGURG, signal.alarm, signal.pthread_kill
 import pytest
 from roamcheck.app.cli import main
-from roamcheck.checker.scratch import scratch
+from roamcheck.checker.storage.scratch import scratch
 
 with scratch() as folder:
     assert folder.is_dir()

@@ -91,7 +91,7 @@ LOSSY = {
 }
 CONSISTENT = {"--events 2": "publishers", "--kinds client-move": "leaders"}
 NODES = f"{CHECKER}.pubsub.system.ScenarioSystem.node_configs"
-SERVER = "roamcheck.app.explorer.server.serve"
+SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(
         "check MODEL",

@@ -12,10 +12,10 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.app.testing import engines, fixture, pytest_plugin
-from roamcheck.checker.loader import LOAD_OPTIONS, ScenarioOptions
+from roamcheck.checker.loading.loader import LOAD_OPTIONS, ScenarioOptions
 from roamcheck.checker.options import EngineKeywords
+from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.timing import Timing
-from roamcheck.spec.errors import UsageError
 from support.contract import ENGINE, MODELS, MUTANT, SAMPLER, SPARK_ENGINE, observe
 
 VALUES = {
@@ -78,9 +78,9 @@ REACHES = {
     ("progress", "check"): ENGINE,
     ("progress", "search"): SAMPLER,
     "checkpoint": ENGINE,
-    "resume": "roamcheck.checker.engines.compiled.checkpoint.Checkpoint",
+    "resume": "roamcheck.checker.engines.compiled.storage.checkpoint.Checkpoint",
     "seconds": SAMPLER,
-    "targets": "roamcheck.checker.sampling.hypothesis_guide.guided",
+    "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
 }
 FUNCTIONS = ("load", "check", "search", "simulate", "validate", "replay")
 

@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
+from roamcheck.checker.engines.compiled.storage.checkpoint import Checkpoint
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdict import Exploration
+from roamcheck.checker.verdicts.verdict import Exploration
 from support import local_cluster
 from support.ideal_world import ideal_config
 from support.sweeps import small_plan, stable_rows, sweep_into

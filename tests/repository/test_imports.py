@@ -7,6 +7,8 @@ import ast
 import re
 import subprocess
 import sys
+import tomllib
+from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -17,32 +19,47 @@ import pytest
 ROOT = Path(__file__).parents[2]
 # The other packages that each package may import.
 LAYERS: dict[str, set[str]] = {
-    "spec": set(),
-    "model": {"spec"},
-    "checker": {"model", "spec"},
-    "simulator": {"model", "spec"},
-    "server": {"model", "spec"},
-    "app": {"checker", "simulator", "server", "model", "spec"},
+    "nodes": set(),
+    "spec": {"nodes"},
+    "model": {"spec", "nodes"},
+    "checker": {"model", "spec", "nodes"},
+    "simulator": {"model", "spec", "nodes"},
+    "server": {"model", "spec", "nodes"},
+    "app": {"checker", "simulator", "server", "model", "spec", "nodes"},
 }
 
 IO_MODULES = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}
 BOUNDARY_LIBRARIES = {"click", "rich", "z3", "hypothesis", "pyspark"}  # never in spec or model
+PURE_USES = {  # imports from IO_MODULES that neither read nor write anything
+    "model/classes/calls.py": ("os.path", "os.path.basename"),
+    "model/classes/savepoint.py": ("random", "random.Random"),
+}
 IMPORTED_IN = {  # the only places that may import each library
     "z3": (
-        "checker/pubsub/proofs/",
-        "checker/pubsub/reach/",
-        "checker/pubsub/enumeration/",
+        "checker/proofs/",
+        "checker/explorer/reach/",
+        "checker/explorer/enumeration/",
         "checker/pubsub/solver.py",
     ),
-    "hypothesis": ("checker/sampling/hypothesis_guide.py", "checker/sampling/database.py"),
+    "hypothesis": (
+        "checker/explorer/sampling/hypothesis_guide.py",
+        "checker/explorer/sampling/database.py",
+    ),
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",
-        "checker/pubsub/sweep/",
         "checker/engines/distributed/",
     ),
 }
-LOADER = "checker/loader.py"
+LOADER = "checker/loading/loader.py"
+PUBSUB_USERS = (
+    LOADER,
+    "checker/pubsub/",
+    "checker/explorer/",
+    "checker/proofs/",
+    "checker/sweeps/scenarios/",
+)
+MAX_MODULES_PER_FOLDER = 24
 MAY_PRINT = {"app/report.py", "app/cli.py", "app/_parent/__main__.py"}
 MAX_FILE_LINES = 1000
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")
@@ -114,10 +131,13 @@ def layer_violations(file: str, tree: ast.AST) -> Iterator[str]:
 
 
 def purity_violations(file: str, tree: ast.AST) -> Iterator[str]:
-    if Path(file).parts[0] not in ("spec", "model"):
+    layer = Path(file).parts[0]
+    if layer not in ("nodes", "spec", "model"):
         return
+    # nodes/ inspects the interpreter, and names the modules that a handler may not call.
+    forbidden = BOUNDARY_LIBRARIES if layer == "nodes" else IO_MODULES | BOUNDARY_LIBRARIES
     for module in imports(tree, package_of(file)):
-        if within(module, *IO_MODULES, *BOUNDARY_LIBRARIES):
+        if within(module, *forbidden) and module not in PURE_USES.get(file, ()):
             yield f"{file} imports {module}"
     yield from (f"{file}:{line} opens a file or prints" for line in calls(tree, "open", "print"))
     yield from (f"{file}:{line} uses a standard stream" for line in standard_streams(tree))
@@ -147,8 +167,8 @@ def kernel_violations(file: str, tree: ast.AST) -> Iterator[str]:
 
 
 def pubsub_import_violations(file: str, tree: ast.AST) -> Iterator[str]:
-    """Inside checker/, only the loader may import checker/pubsub/."""
-    if file.startswith("checker/") and not file.startswith("checker/pubsub/") and file != LOADER:
+    """Inside checker/, the engines and the pipeline know nothing of the papers."""
+    if file.startswith("checker/") and not file.startswith(PUBSUB_USERS):
         for module in imports(tree, package_of(file)):
             if within(module, "roamcheck.checker.pubsub"):
                 yield f"{file} imports {module}"
@@ -227,6 +247,18 @@ def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
     )
 
 
+def test_pyproject_lists_every_package() -> None:
+    """A package that is not listed works in a checkout, but is missing from the wheel."""
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    listed = settings["tool"]["setuptools"]["packages"]
+    assert sorted(listed) == sorted({package_of(file) for file in sources()})
+
+
+def test_no_folder_has_too_many_modules_to_survey() -> None:
+    sizes = Counter(package_of(file) for file in sources())
+    assert {name for name, size in sizes.items() if size > MAX_MODULES_PER_FOLDER} == set()
+
+
 def test_no_python_file_exceeds_the_line_count_limit() -> None:
     files = [
         path
@@ -289,7 +321,7 @@ def test_no_tracked_file_contains_a_machine_path() -> None:
         (
             kernel_violations,
             "checker/engines/compiled/kernels/rows.py",
-            "from roamcheck.checker.engines.compiled.store import Chunk",
+            "from roamcheck.checker.engines.compiled.storage.store import Chunk",
         ),
         (pubsub_import_violations, "checker/check.py", "from . import pubsub"),
         (pubsub_import_violations, "checker/traces/export.py", "from ..pubsub.labels import x"),

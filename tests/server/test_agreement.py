@@ -19,8 +19,8 @@ from roamcheck import ALL, Crash, LinkUp, Network, Restart, Tell, check, load, v
 from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.logs import validation
 from roamcheck.checker.logs.validation import Conformance
+from roamcheck.nodes.values.identity import is_same
 from roamcheck.server.driver import RunTiming
-from roamcheck.spec.identity import is_same
 from support.commands import roamcheck
 from support.networks import Reader, Sender
 from support.random_networks import random_network

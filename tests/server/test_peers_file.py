@@ -2,9 +2,9 @@
 
 import pytest
 
+from roamcheck.nodes.errors import UsageError
 from roamcheck.server.broker.peers import read_peers
 from roamcheck.server.peers_file import read_addresses
-from roamcheck.spec.errors import UsageError
 
 pytestmark = pytest.mark.parametrize(
     "read",

@@ -13,12 +13,12 @@ import pytest
 
 from roamcheck import LATER, Close, Network, load
 from roamcheck.app.commands.run import execute_runs
+from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.server import auth
 from roamcheck.server.driver import RunTiming
 from roamcheck.server.processes import LOOPBACK, make_node, serve
 from roamcheck.server.secret import VARIABLE, read_secret
 from roamcheck.server.standalone import manage_links, offer_link
-from roamcheck.spec.errors import ModelError, UsageError
 
 SECRET, NONCE = b"sixteen or more bytes", "ab" * 16
 TRANSPORTS = pytest.mark.parametrize("transport", ["link", "tcp"])

@@ -4,9 +4,9 @@ from random import Random
 
 import pytest
 
+from roamcheck.nodes.outcomes import parse_outcomes
 from roamcheck.spec.aodv import Careful, Packet, Route, Router, Rrep, Rreq, loop
 from roamcheck.spec.aodv_rfc import RfcRouter
-from roamcheck.spec.outcomes import parse_outcomes
 
 ROUTER = RfcRouter("a", ("b", "c"))
 REQUEST = Rreq(origin="o", number=3, request=2, target="x", known=0, hops=1)

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from roamcheck.nodes.quoting import show
 from roamcheck.spec.filters import (
     OPERATORS,
     Attributes,
@@ -19,7 +20,6 @@ from roamcheck.spec.filters import (
     parse_filter,
     satisfiable,
 )
-from roamcheck.spec.quoting import show
 
 EVENT: Attributes = parse_attributes({"topic": "t6", "value": 31, "ratio": 0.5, "urgent": True})
 

@@ -11,12 +11,12 @@ import pytest
 from roamcheck import check, load, replay
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdict import Holds, Violated
+from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.scenario import ScenarioError, parse_scenario, to_toml
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
 from roamcheck.spec.algorithms import clients
-from roamcheck.spec.errors import UsageError
 from roamcheck.spec.messages import Entry, Filters, Mig, Pub, Rep
 from roamcheck.spec.properties import no_replay, same_matching
 from roamcheck.spec.readings import PHOENIX, PRINTED

@@ -19,8 +19,8 @@ from roamcheck.spec.algorithms import (
     alg6_bmig,
     alg7_consistency,
     returns,
-    rp16_alg2_dynamic_clients,
 )
+from roamcheck.spec.baselines import rp16_alg2_dynamic_clients
 from roamcheck.spec.messages import (
     Bmig,
     Bquery,

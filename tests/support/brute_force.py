@@ -12,7 +12,7 @@ from itertools import combinations, permutations, product
 
 import networkx as nx
 
-from roamcheck.checker.pubsub.enumeration.space import (
+from roamcheck.checker.explorer.enumeration.space import (
     CLIENT_MOVE,
     LINK_DOWN,
     NONE,

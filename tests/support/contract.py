@@ -13,7 +13,7 @@ MUTANT = "tr19-1-l14-no-match"
 # Where an option must arrive if, by design, it does not change the result.
 ENGINE = "roamcheck.checker.engines.auto.explore"
 SPARK_ENGINE = "roamcheck.checker.engines.distributed.engine.SparkOptions"
-SAMPLER = "roamcheck.checker.sampling.search.Sampler"
+SAMPLER = "roamcheck.checker.explorer.sampling.search.Sampler"
 
 VOLATILE = re.compile(
     r"""[\d.]+\ s\b | "seconds":\ ?[\d.e-]+ | \d+\.\d+$ | [\d,]+\ states/s

@@ -18,7 +18,7 @@ from roamcheck.checker.engines.distributed.replica import Replica
 from roamcheck.checker.engines.distributed.tasks import EdgeScan, LevelJob, expand, merge, scan
 from roamcheck.checker.engines.distributed.values import unpack_values
 from roamcheck.checker.result import Result
-from roamcheck.checker.verdict import Exploration
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model
 
 

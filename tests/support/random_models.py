@@ -23,7 +23,7 @@ from roamcheck.model.interface import (
     StepKind,
     Value,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support.toys import Edge, digraph
 
 CELLS = (0, 1)  # slots that hold 0, 1 or 2

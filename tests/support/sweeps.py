@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.pubsub.sweep.jobs import Axes, Radio, Source, plan_scenarios
-from roamcheck.checker.pubsub.sweep.sources import load_sources
 from roamcheck.checker.sweeps.parquet import read_rows
 from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.scenarios.jobs import Axes, Radio, Source, plan_scenarios
+from roamcheck.checker.sweeps.scenarios.sources import load_sources
 from roamcheck.checker.sweeps.storage import LocalStore
 from roamcheck.checker.sweeps.sweep import Plan, run_sweep
 

@@ -24,7 +24,7 @@ from roamcheck.model.interface import (
     StepKind,
     Value,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 
 def never(

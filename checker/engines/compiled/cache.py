@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from roamcheck.checker.sources import digest
+from roamcheck.checker.storage.sources import digest
 
 KERNELS = f"{__package__}.kernels"
 COMPLETION_PREFIX = "complete-"

@@ -8,7 +8,7 @@ import numpy as np
 
 from .kernels.arrays import I64, U8, U32, Integers
 from .kernels.expand import aligned_zeros
-from .store import Chunk, SpilledChunk
+from .storage.store import Chunk, SpilledChunk
 
 INITIAL_CANDIDATES_PER_ROW = 8
 MAX_MISSES = 1 << 12

@@ -17,7 +17,7 @@ from .candidates import Candidates
 from .expand import BatchExpander
 from .kernels import predicates
 from .kernels.arrays import U8, U16, U32
-from .store import Chunk
+from .storage.store import Chunk
 
 
 @dataclass(slots=True)

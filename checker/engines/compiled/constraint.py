@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import numpy as np
 
-from .constraint_table import OUTSIDE, UNDECIDED, VARIES
 from .expand import BatchExpander
 from .kernels.arrays import Integers, StateVectors
 from .reconstruct import materialise_candidates
-from .store import Chunk
+from .storage.store import Chunk
+from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES
 
 
 def prune_candidates(search: BatchExpander, batch: Chunk) -> None:

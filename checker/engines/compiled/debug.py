@@ -7,10 +7,10 @@ make partial-order reduction unsound.
 from __future__ import annotations
 
 from roamcheck.model.interface import Disabled, Footprint, FootprintError, Model, State, Step, fire
-from roamcheck.spec.identity import is_same
+from roamcheck.nodes.values.identity import is_same
 
 from .expand import BatchExpander
-from .store import Chunk
+from .storage.store import Chunk
 
 SAME_INPUTS = "in another state with the same declared inputs; it must depend on nothing else"
 

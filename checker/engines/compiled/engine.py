@@ -11,10 +11,10 @@ from time import monotonic
 import numpy as np
 
 from roamcheck.checker.engines.collector import gc_disabled
-from roamcheck.checker.engines.partial_order.trial import is_reducible
+from roamcheck.checker.engines.memoized.partial_order.trial import is_reducible
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.verdict import (
+from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     NETWORK_KINDS,
     Counts,
@@ -26,17 +26,17 @@ from roamcheck.checker.verdict import (
 )
 from roamcheck.model.interface import Model, PropertyKind
 
-from .checkpoint import Checkpoint
+from .cycles.liveness import check_expanded, has_liveness
+from .cycles.quiescence import QuiescenceChecker
+from .cycles.termination import Cycles, check_termination, no_cycles
 from .kernels.jit import is_cache_complete
-from .liveness import check_expanded, has_liveness
-from .memory import NO_MEMORY
-from .quiescence import QuiescenceChecker
 from .reduction.heuristic import is_reduction_worthwhile
 from .reduction.proviso import run_to_completion
 from .reduction.shortest_paths import shorten
 from .search import CompiledSearch
-from .store import StoreError
-from .termination import Cycles, check_termination, no_cycles
+from .storage.checkpoint import Checkpoint
+from .storage.memory import NO_MEMORY
+from .storage.store import StoreError
 from .warmup import compile_with_progress
 
 

@@ -12,10 +12,10 @@ from .candidates import Candidates, LookupCache
 from .guards import GuardTables
 from .kernels import expand as kernels
 from .kernels.arrays import I64, U8, U16, U32, Integers, StateVectors
-from .memory import MemoryManager
 from .state_graph import StateGraph
-from .step_tables import GUARD_PASSES, GUARD_PRUNES
-from .store import Chunk
+from .storage.memory import MemoryManager
+from .storage.store import Chunk
+from .tables.step_tables import GUARD_PASSES, GUARD_PRUNES
 from .workers import MIN_PARALLEL_CHEAP_ROWS, MIN_PARALLEL_ROWS
 
 NO_STEPS = np.empty(0, np.uint16)

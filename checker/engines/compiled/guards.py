@@ -15,8 +15,8 @@ from roamcheck.model.interface import Guard, Slot, Value
 
 from .kernels.arrays import U8, StateVectors
 from .predicates import BatchFunction
-from .step_tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES
-from .tables import Tables
+from .tables.model_tables import Tables
+from .tables.step_tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES
 
 
 class GuardTables:

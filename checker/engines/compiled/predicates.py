@@ -7,7 +7,11 @@ from threading import Lock
 
 import numpy as np
 
-from roamcheck.checker.engines.predicate_memo import PredicateMemo, PredicateMemos, ValueClasses
+from roamcheck.checker.engines.memoized.predicate_memo import (
+    PredicateMemo,
+    PredicateMemos,
+    ValueClasses,
+)
 from roamcheck.model.interface import Predicate, Slot, Value
 
 from .kernels.arrays import U8, Integers, Mask, StateVectors

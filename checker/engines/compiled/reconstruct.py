@@ -7,14 +7,14 @@ from itertools import pairwise
 
 import numpy as np
 
-from . import scc
+from .cycles import scc
 from .expand import BatchExpander
 from .kernels import visited
 from .kernels.arrays import I32, U16, U32, Integers, StateVectors
 from .kernels.graph import compact_states, mark_parents
 from .kernels.rows import materialise
-from .shard import Shard, shard_addresses
-from .store import Chunk, concatenate_chunks
+from .storage.shard import Shard, shard_addresses
+from .storage.store import Chunk, concatenate_chunks
 from .workers import MIN_PARALLEL_CHEAP_ROWS
 
 

@@ -17,11 +17,10 @@ import numpy as np
 
 from roamcheck.checker.engines.reference import PROGRESS_INTERVAL, StopSearch
 from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.verdict import Progress
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 
 from .candidates import Candidates, ExpandedBatch
-from .checkpoint import Checkpoint
 from .commit import NewStates, SafetyChecker, build_new_states
 from .constraint import prune_candidates
 from .debug import validate_batch
@@ -29,9 +28,10 @@ from .expand import MAX_STATES, BatchExpander
 from .kernels import visited
 from .kernels.arrays import Integers
 from .state_graph import StateGraph
-from .store import Chunk, SpilledChunk, concatenate_chunks
+from .storage.checkpoint import Checkpoint
+from .storage.store import Chunk, SpilledChunk, concatenate_chunks
 from .symmetry import OrbitFingerprints
-from .tables import COMMIT_VIEW
+from .tables.model_tables import COMMIT_VIEW
 
 MAX_PENDING_BATCHES = 2
 

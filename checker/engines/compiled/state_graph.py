@@ -12,17 +12,17 @@ import numpy as np
 from numpy.typing import DTypeLike
 
 from roamcheck.checker.engines.stopping import is_outcome_decided
-from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
+from roamcheck.checker.verdicts.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, State, fire, state_after
 
-from . import scc
+from .cycles import scc
+from .cycles.quiescence import QuiescenceChecker
 from .estimate import estimate_total_states
 from .kernels.arrays import U64, Integers, Mask
-from .quiescence import QuiescenceChecker
 from .reduction.stubborn import Reduction
-from .store import Chunk, Log, SpilledChunk
-from .tables import Tables, tables_for
-from .visited import VisitedSet
+from .storage.store import Chunk, Log, SpilledChunk
+from .storage.visited import VisitedSet
+from .tables.model_tables import Tables, tables_for
 from .workers import Workers
 
 BLOCK_STATES = 1 << 16  # few enough for their edges to stay in the CPU cache

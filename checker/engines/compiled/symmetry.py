@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from .column import Column
 from .expand import BatchExpander
 from .kernels.arrays import U64, StateVectors
 from .kernels.symmetry import canonical_fingerprints
 from .reconstruct import materialise_candidates
-from .store import Chunk
+from .storage.store import Chunk
+from .tables.column import Column
 
 if TYPE_CHECKING:
-    from roamcheck.checker.symmetry.canonical import Symmetry
+    from roamcheck.checker.engines.symmetry.canonical import Symmetry
 
 
 class OrbitFingerprints:

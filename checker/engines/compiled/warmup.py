@@ -10,7 +10,7 @@ from time import monotonic
 import numpy as np
 
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.verdict import Progress
+from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import (
     Footprint,
     Layout,
@@ -24,12 +24,12 @@ from roamcheck.model.interface import (
     StepKind,
 )
 
+from .cycles.termination import check_termination
 from .kernels import visited
 from .kernels.jit import compiling, reporting_progress
 from .reduction.proviso import run_to_completion
 from .search import CompiledSearch
-from .shard import shard_addresses
-from .termination import check_termination
+from .storage.shard import shard_addresses
 
 
 def compile_with_progress(observe: Callable[[Progress], None] | None) -> None:

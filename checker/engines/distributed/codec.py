@@ -15,13 +15,13 @@ from dataclasses import fields, is_dataclass
 from enum import Enum, Flag
 from typing import Any
 
-from roamcheck.checker.engines.compiled.content_keys import Fingerprints, keys
+from roamcheck.checker.engines.compiled.tables.content_keys import Fingerprints, keys
 from roamcheck.model.interface import Value
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.identity import ExactTuple, attributes, is_same, is_standard
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.set_order import SetView
-from roamcheck.spec.snapshot import Digested
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import ExactTuple, attributes, is_same, is_standard
+from roamcheck.nodes.values.set_order import SetView
+from roamcheck.nodes.values.snapshot import Digested
 
 from .symbols import SymbolTable, is_symbol
 

@@ -15,16 +15,9 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pyarrow.parquet as pq
 
-from roamcheck.checker.engines.compiled import cycle_candidates, scc
-from roamcheck.checker.engines.compiled.cycle_candidates import SlotChanges
-from roamcheck.checker.engines.compiled.kernels.arrays import (
-    I64,
-    U64,
-    StateVectors,
-)
-from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.engines.compiled.store import Chunk
-from roamcheck.checker.engines.compiled.termination import (
+from roamcheck.checker.engines.compiled.cycles import cycle_candidates, scc
+from roamcheck.checker.engines.compiled.cycles.cycle_candidates import SlotChanges
+from roamcheck.checker.engines.compiled.cycles.termination import (
     Cycles,
     ProtocolEdges,
     budget_spent,
@@ -32,6 +25,13 @@ from roamcheck.checker.engines.compiled.termination import (
     enabled_steps,
     no_cycles,
 )
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    I64,
+    U64,
+    StateVectors,
+)
+from roamcheck.checker.engines.compiled.search import CompiledSearch
+from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.model.interface import StepKind
 
 from .files import BLOCK_STATES, Change, read_frontier

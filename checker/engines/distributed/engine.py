@@ -13,16 +13,16 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from roamcheck.checker.engines.auto import with_diagnosis
+from roamcheck.checker.engines.compiled.cycles.termination import Cycles, no_cycles
 from roamcheck.checker.engines.compiled.engine import collision_bound
-from roamcheck.checker.engines.compiled.manifest import CheckpointError
-from roamcheck.checker.engines.compiled.store import StoreError
-from roamcheck.checker.engines.compiled.termination import Cycles, no_cycles
+from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
+from roamcheck.checker.engines.compiled.storage.store import StoreError
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.scratch import scratch
+from roamcheck.checker.storage.scratch import scratch
 from roamcheck.checker.system import System
-from roamcheck.checker.verdict import (
+from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
     NETWORK_KINDS,
@@ -35,7 +35,7 @@ from roamcheck.checker.verdict import (
     decide_verdicts,
 )
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import EngineSetupError, RebuildModel
+from roamcheck.nodes.errors import EngineSetupError, RebuildModel
 
 from .codec import CorruptDataError
 from .replica import ModelFactory, Replica

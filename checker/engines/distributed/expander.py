@@ -12,6 +12,7 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.commit import build_new_states
 from roamcheck.checker.engines.compiled.constraint import prune_candidates
+from roamcheck.checker.engines.compiled.cycles.quiescence import QuiescenceChecker
 from roamcheck.checker.engines.compiled.engine import invariants_only
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
 from roamcheck.checker.engines.compiled.kernels.arrays import (
@@ -21,13 +22,12 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     StateVectors,
 )
 from roamcheck.checker.engines.compiled.kernels.rows import materialise
-from roamcheck.checker.engines.compiled.quiescence import QuiescenceChecker
 from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.engines.compiled.store import Chunk
+from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.engines.compiled.warmup import load
 from roamcheck.checker.engines.reference import PER_STATE_KINDS
 from roamcheck.model.interface import Model, PropertyKind, StepKind
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .blocks import Block, decode_block, encode_block
 from .codec import PortableFingerprints

@@ -24,8 +24,8 @@ import pyarrow.parquet as pq
 from roamcheck.checker.engines.compiled.kernels.arrays import (
     U64,
 )
-from roamcheck.checker.engines.compiled.manifest import FOLDERS, MANIFEST, Manifest
-from roamcheck.checker.engines.compiled.store import as_store_error
+from roamcheck.checker.engines.compiled.storage.manifest import FOLDERS, MANIFEST, Manifest
+from roamcheck.checker.engines.compiled.storage.store import as_store_error
 from roamcheck.model import formats
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns

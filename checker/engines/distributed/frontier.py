@@ -20,15 +20,15 @@ from uuid import uuid4
 import numpy as np
 
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
-from roamcheck.checker.engines.compiled.manifest import CheckpointError
+from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.engines.stopping import is_outcome_decided
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import finite_counterexample
 from roamcheck.checker.spark.failures import package_versions
-from roamcheck.checker.verdict import Counterexample, Progress, StepFailed
+from roamcheck.checker.verdicts.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Disabled, fire, state_after
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .codec import CorruptDataError
 from .expander import AFTER_EXPANSION, Expander

@@ -9,10 +9,10 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, TypeVar
 
-from roamcheck.checker.engines.compiled.store import StoreError, as_store_error
+from roamcheck.checker.engines.compiled.storage.store import StoreError, as_store_error
 from roamcheck.checker.spark.actions import run_with_progress, task_slots
 from roamcheck.checker.spark.failures import SparkJobError, package_versions
-from roamcheck.spec.errors import EngineSetupError
+from roamcheck.nodes.errors import EngineSetupError
 
 from .tasks import (
     RESULT_DDL,

@@ -7,16 +7,16 @@ from itertools import accumulate
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.cycles.liveness import has_liveness
 from roamcheck.checker.engines.compiled.kernels.arrays import U64
-from roamcheck.checker.engines.compiled.liveness import has_liveness
-from roamcheck.checker.engines.compiled.recording import Recording
-from roamcheck.checker.engines.compiled.store import Chunk
+from roamcheck.checker.engines.compiled.storage.recording import Recording
+from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.engines.system_memory import available
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.arrays import ArrayGraph
 from roamcheck.checker.liveness.edge_arrays import EdgeArrays
 from roamcheck.checker.liveness.properties import LivenessResult, check_liveness
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .files import BLOCK_STATES, read_frontier
 from .frontier import DistributedSearch

@@ -9,15 +9,15 @@ from dataclasses import fields
 from functools import partial
 from typing import Any
 
-from roamcheck.checker import vacuity
 from roamcheck.checker.engines.observations import Observations
-from roamcheck.checker.networks import NetworkSystem
-from roamcheck.checker.objects.handover import require_libraries
+from roamcheck.checker.loading.libraries import require_libraries
+from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.spark.shipping import ship_system
 from roamcheck.checker.system import System, json_digest
+from roamcheck.checker.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
-from roamcheck.spec.identity import canonical
+from roamcheck.nodes.values.identity import canonical
 
 from .codec import ValueCodec
 from .snapshots import SnapshotCodec

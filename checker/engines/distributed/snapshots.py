@@ -5,20 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any, NoReturn
 
-from roamcheck.checker.objects.forms import (
-    OPAQUE,
-    UnsupportedState,
-    referenced_names,
-    subterms,
-)
-from roamcheck.checker.objects.lowering import Lowering
-from roamcheck.checker.objects.merging import MergedSnapshot
-from roamcheck.checker.objects.packets import FrozenPacket
-from roamcheck.checker.objects.table import LocalState
-from roamcheck.checker.objects.text import path_to, short_name
-from roamcheck.checker.objects.thawing import thaw
-from roamcheck.spec.errors import ModelError
-from roamcheck.spec.snapshot import Digested
+from roamcheck.model.classes.lowering import Lowering
+from roamcheck.model.classes.merging import MergedSnapshot
+from roamcheck.model.classes.packets import FrozenPacket
+from roamcheck.model.classes.table import LocalState
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.forms import OPAQUE, UnsupportedState, referenced_names, subterms
+from roamcheck.nodes.values.snapshot import Digested
+from roamcheck.nodes.values.text import path_to, short_name
+from roamcheck.nodes.values.thawing import thaw
 
 from .codec import ValueCodec
 

@@ -14,7 +14,7 @@ from importlib import import_module
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
-from roamcheck.checker.definitions import reachable
+from roamcheck.nodes.analysis.definitions import reachable
 
 DEFINITIONS = (type, FunctionType, BuiltinFunctionType)
 

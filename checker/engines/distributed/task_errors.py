@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from roamcheck.checker.engines.compiled.store import StoreError
-from roamcheck.checker.failures import format_error
-from roamcheck.spec.errors import ModelError, RebuildModel, RoamcheckError
+from roamcheck.checker.engines.compiled.storage.store import StoreError
+from roamcheck.checker.verdicts.failures import format_error
+from roamcheck.nodes.errors import ModelError, RebuildModel, RoamcheckError
 
 from .codec import CorruptDataError
 

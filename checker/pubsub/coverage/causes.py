@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.verdict import Counterexample
+from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 

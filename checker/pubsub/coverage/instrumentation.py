@@ -23,7 +23,8 @@ from roamcheck.spec.protocols import ALGORITHMS, Protocol
 Transform = Callable[[str, str], str | ast.Module]
 Function = tuple[str, str]  # (module name, function name)
 
-PACKAGE = "roamcheck.spec.algorithms"
+# The short name of each algorithm module, by its import name.
+SHORT_NAMES = {module.__name__: name for name, module in ALGORITHMS.items()}
 _CITATION = re.compile(r"(TR19|RP16|WN23|MFTR) Algorithm (\d)[^;]*?\(lines (\d+)–(\d+)\)")
 _TAG = re.compile(r"# l\.(\d+)(?:–(\d+))?(?: \| (WN23) l\.(\d+)(?:–(\d+))?)?$")
 
@@ -55,7 +56,9 @@ def recompile(
     scope = {**vars(builtins), **(extra_builtins or {}), "__import__": _importer(copies)}
     for name, original in ALGORITHMS.items():
         copy = ModuleType(original.__name__, original.__doc__)
-        vars(copy).update(__package__=PACKAGE, __file__=original.__file__, __builtins__=scope)
+        vars(copy).update(
+            __package__=original.__package__, __file__=original.__file__, __builtins__=scope
+        )
         transformed = transform(name, source(name))
         exec(_compile(transformed, str(original.__file__)), vars(copy))
         copies[name] = copy
@@ -86,17 +89,20 @@ def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., Any]:
         level: int = 0,
     ) -> Any:
         absolute = resolve_name("." * level + name, (globals or {}).get("__package__"))
-        package, _, sibling = absolute.rpartition(".")
-        if package == PACKAGE and sibling in ALGORITHMS and fromlist:
+        if absolute in SHORT_NAMES and fromlist:
+            sibling = SHORT_NAMES[absolute]
             if sibling not in copies:
                 raise ImportError(
                     f"{sibling} is imported by a module that comes before it in ALGORITHMS"
                 )
             return copies[sibling]
-        if absolute == PACKAGE or package == PACKAGE:
-            raise ImportError(
-                f"an algorithm module must import its siblings as `from .{sibling} import …`"
-            )
+        # Any other form of import would bind the original module, not its copy.
+        for module in (absolute, *(f"{absolute}.{member}" for member in fromlist or ())):
+            if module in SHORT_NAMES:
+                raise ImportError(
+                    "an algorithm module must import its siblings as"
+                    f" `from .{SHORT_NAMES[module]} import …`"
+                )
         return __import__(name, globals, locals, fromlist or (), level)
 
     return import_
@@ -116,8 +122,8 @@ def reachable_functions(protocol: Protocol) -> frozenset[Function]:
     reached: dict[Function, None] = {}
     while pending:
         f = pending.pop()
-        package, _, module = f.__module__.rpartition(".")
-        if package == PACKAGE and (module, f.__name__) not in reached:
+        module = SHORT_NAMES.get(f.__module__)
+        if module is not None and (module, f.__name__) not in reached:
             reached[module, f.__name__] = None
             if f.__name__ == "on_return" and not protocol.queues:
                 continue  # without queues it returns before calling anything

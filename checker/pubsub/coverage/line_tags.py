@@ -16,10 +16,9 @@ from types import CodeType, FrameType
 from typing import Any
 
 from roamcheck.model.interface import State, Step, step_input
-from roamcheck.spec import algorithms
 from roamcheck.spec.protocols import ALGORITHMS
 
-from .instrumentation import LineRange, source, tags
+from .instrumentation import SHORT_NAMES, LineRange, source, tags
 
 SourceLine = tuple[str, int]  # (algorithm module, line number)
 
@@ -126,16 +125,13 @@ def executed(step: Step, state: State) -> tuple[SourceLine, ...]:
 
 
 def _make_tracer(visited: dict[SourceLine, None]) -> Any:
-    prefix = algorithms.__name__ + "."
     modules: dict[CodeType, str] = {}  # "" for code outside the algorithms
 
     def trace_call(frame: FrameType, event: str, _: Any) -> Any:
         module = modules.get(frame.f_code)
         if module is None:
             name = str(frame.f_globals.get("__name__", ""))
-            module = modules[frame.f_code] = (
-                name.removeprefix(prefix) if name.startswith(prefix) else ""
-            )
+            module = modules[frame.f_code] = SHORT_NAMES.get(name, "")
         if not module:
             return None
         visited.setdefault((module, frame.f_lineno))

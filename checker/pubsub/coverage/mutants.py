@@ -21,10 +21,8 @@ from typing import Any
 
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.verdict import Holds, Violated
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.checker.verdicts.verdict import Holds, Violated
+from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.checker.failures import INDENT
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
@@ -21,6 +20,7 @@ from roamcheck.checker.traces.fates import (
     track_messages,
 )
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step, Value, step_input
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
-from roamcheck.checker.files import FileError, exists, read_text
 from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.jsonlines import content_lines, parse_object
-from roamcheck.checker.manifests import read_manifest, write_manifest
+from roamcheck.checker.storage.files import FileError, exists, read_text
+from roamcheck.checker.storage.jsonlines import content_lines, parse_object
+from roamcheck.checker.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.local_store import LEGACY_MANIFEST, LINES
 from roamcheck.checker.sweeps.parquet import read_rows, to_table

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from math import sqrt
 from typing import Any
 
-from roamcheck.checker.filenames import safe_stem
+from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.storage import Store
 from roamcheck.checker.sweeps.sweep import NETWORK

@@ -14,7 +14,7 @@ from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, Value
 from roamcheck.model.network import ALL, Move, Network
-from roamcheck.spec.node import NodeState
+from roamcheck.nodes.interface import NodeState
 
 Append = Callable[[Any, tuple[Any, ...]], Value]
 

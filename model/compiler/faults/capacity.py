@@ -8,7 +8,7 @@ from typing import Any
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
 from roamcheck.model.interface import Predicate
 from roamcheck.model.network import ALL, Network
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 
 from .base import Fault
 

@@ -13,7 +13,7 @@ from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Heal, Move, Network, Partition
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 from .base import Fault, at_most, used_up
 

@@ -32,10 +32,10 @@ from roamcheck.model.interface import (
     Value,
 )
 from roamcheck.model.network import Network
-from roamcheck.spec.errors import HandlerError, ModelError
-from roamcheck.spec.identity import ExactTuple
-from roamcheck.spec.node import NodeState
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.nodes.violation import Violation
 
 from .base import Append, Fault
 

@@ -13,9 +13,9 @@ from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.network import Network
-from roamcheck.spec.errors import HandlerError
-from roamcheck.spec.identity import is_same
-from roamcheck.spec.node import ClockedState, NodeState
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import ClockedState, NodeState
+from roamcheck.nodes.values.identity import is_same
 
 from .base import Fault
 

@@ -13,8 +13,8 @@ from roamcheck import check, load, replay
 from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.checker.result import PropertyResult, Result
-from roamcheck.checker.stats import Stats
-from roamcheck.checker.verdict import HoldsWithin, Unknown
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown
 
 pytest_plugins = ["pytester"]
 
@@ -412,8 +412,8 @@ def test_pytest_plugin_finds_a_violation_by_random_search(pytester):
 
 
 def test_random_search_without_hypothesis_prints_an_install_hint(pytester, monkeypatch):
-    monkeypatch.setitem(sys.modules, "roamcheck.checker.sampling.hypothesis_guide", None)
-    monkeypatch.delattr("roamcheck.checker.sampling.hypothesis_guide", raising=False)
+    monkeypatch.setitem(sys.modules, "roamcheck.checker.explorer.sampling.hypothesis_guide", None)
+    monkeypatch.delattr("roamcheck.checker.explorer.sampling.hypothesis_guide", raising=False)
     pytester.makepyfile(
         'def test_it(roamcheck):\n    roamcheck("child-above-parent").violated("no-routing-loop")\n'
     )

@@ -13,13 +13,11 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.verdict import Exploration, path_of
+from roamcheck.checker.verdicts.verdict import Exploration, path_of
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL, Crash, Network, Restart, Tell, Walk
-from roamcheck.spec.errors import (
-    ModelError,
-)
-from roamcheck.spec.node import LATER
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.interface import LATER
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,8 @@ import pytest
 
 from roamcheck import check, load, search
 from roamcheck.checker.engines import dispatch
-from roamcheck.checker.engines.compiled import memory, workers
+from roamcheck.checker.engines.compiled import workers
+from roamcheck.checker.engines.compiled.storage import memory
 from roamcheck.checker.engines.distributed import engine as spark
 from support.local_cluster import PicklingCluster, comparable_result
 

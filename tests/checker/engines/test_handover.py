@@ -12,7 +12,7 @@ import pytest
 from roamcheck import ALL, Network, check
 from roamcheck.checker.engines import auto, handover
 from roamcheck.checker.engines.compiled import cache
-from roamcheck.checker.engines.memoized import MemoizedSearch
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from support.toys import TwoPhase, counter
 
 
@@ -128,5 +128,5 @@ def test_checking_paxos_imports_neither_the_kernels_nor_the_published_protocols(
     command = [sys.executable, "-X", "importtime", "-m", "roamcheck", "check", model]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     imported = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
-    assert "roamcheck.checker.networks" in imported
+    assert "roamcheck.checker.loading.networks" in imported
     assert not imported & {"numpy", "rich", "roamcheck.spec.messages", "roamcheck.model.scenario"}

@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 from hypothesis import given
 
-from roamcheck.checker import verdict as verdicts
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.liveness import lasso
-from roamcheck.checker.verdict import (
+from roamcheck.checker.verdicts import verdict as verdicts
+from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
     Holds,
@@ -39,7 +39,7 @@ from roamcheck.model.interface import (
     StepKind,
     fire,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support import naive, random_models
 from support.profiles import examples
 from support.toys import (

@@ -8,11 +8,12 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled import memory, workers
-from roamcheck.checker.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.sampling.monitor import final_cycle
+from roamcheck.checker.engines.compiled import workers
+from roamcheck.checker.engines.compiled.storage import memory
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.explorer.sampling.monitor import final_cycle
 from roamcheck.checker.traces.violations import ReferenceSpace, why_unfair
-from roamcheck.checker.verdict import Holds, path_of
+from roamcheck.checker.verdicts.verdict import Holds, path_of
 from roamcheck.model.interface import (
     Footprint,
     Guard,
@@ -26,7 +27,7 @@ from roamcheck.model.interface import (
     StepKind,
     undeclared_idle,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support import random_models
 from support.profiles import examples
 

@@ -8,13 +8,14 @@ import pytest
 
 from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled import liveness, recording
 from roamcheck.checker.engines.compiled.candidates import Candidates
-from roamcheck.checker.engines.compiled.store import Chunk
+from roamcheck.checker.engines.compiled.cycles import liveness
+from roamcheck.checker.engines.compiled.storage import recording
+from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.liveness import lasso, properties
-from roamcheck.checker.verdict import Holds
+from roamcheck.checker.verdicts.verdict import Holds
 from roamcheck.model.interface import Predicate, Property, PropertyKind, undeclared_idle
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support.toys import digraph
 
 ENGINES = [reference, auto, compiled]

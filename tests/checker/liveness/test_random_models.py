@@ -14,9 +14,10 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled import memory, workers
+from roamcheck.checker.engines.compiled import workers
+from roamcheck.checker.engines.compiled.storage import memory
 from roamcheck.checker.liveness import properties
-from roamcheck.checker.verdict import (
+from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
     Exploration,
     Holds,
@@ -40,7 +41,7 @@ from roamcheck.model.interface import (
     fire,
     undeclared_idle,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support import random_models
 from support.profiles import examples
 from support.random_models import code

@@ -16,9 +16,7 @@ from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.scenario import Scenario, from_data
-from roamcheck.spec.errors import (
-    UsageError,
-)
+from roamcheck.nodes.errors import UsageError
 
 TREES = {  # links, and the endpoints of a longest path
     "one broker": ("", "b1 b1"),

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import check
-from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.loading.loader import scenario_system
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.trace_format import (
     ARGUMENTS,
@@ -29,7 +29,7 @@ from roamcheck.checker.pubsub.trace_format import (
 )
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.model.interface import StepKind
-from roamcheck.spec.errors import ReplayMismatch
+from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.spec.protocols import PROTOCOLS
 from support.ideal_world import ideal_config
 from support.profiles import examples

@@ -23,7 +23,7 @@ from roamcheck.checker.spark.session import (
     validate_master,
     with_retries,
 )
-from roamcheck.spec.errors import EngineSetupError
+from roamcheck.nodes.errors import EngineSetupError
 
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
 

@@ -13,7 +13,7 @@ import roamcheck
 from roamcheck.checker.spark import bundle
 from roamcheck.checker.spark.failures import translate_spark_error
 from roamcheck.checker.spark.shipping import ShippingError, ship, ship_system
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 pytestmark = pytest.mark.integration
 

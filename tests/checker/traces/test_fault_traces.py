@@ -9,8 +9,8 @@ import pytest
 
 from roamcheck import Network, check, replay
 from roamcheck.app.commands.interactive_replay import Session
-from roamcheck.app.explorer import export as pages
-from roamcheck.app.explorer.explorer import Explorer
+from roamcheck.app.pages import export as pages
+from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.traces import export, fates
 from roamcheck.checker.traces.replay import Execution
 from support.fault_traces import eventful_trace, pair, scripted, walk

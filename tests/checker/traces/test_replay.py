@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import check, load
-from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.loading.loader import scenario_system
 from roamcheck.checker.pubsub.presenter.trace import executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.trace_format import (
@@ -27,8 +27,8 @@ from roamcheck.checker.traces.replay import Execution, build_trace, enabled_step
 from roamcheck.checker.traces.violations import ReferenceSpace
 from roamcheck.model.interface import Model, StepContext, StepKind, fire
 from roamcheck.model.scenario import as_data, from_data
-from roamcheck.spec.errors import ReplayMismatch
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.violation import Violation
 from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.recordings import replay_parsed

@@ -8,11 +8,11 @@ from xml.etree import ElementTree
 
 import pytest
 
-from roamcheck.app.explorer import shiviz
-from roamcheck.checker.filenames import log_file_name, safe_stem
-from roamcheck.checker.files import FileError
+from roamcheck.app.pages import shiviz
 from roamcheck.checker.logs.reader import read_logs
-from roamcheck.checker.resume import SOURCES, reuse_or_archive
+from roamcheck.checker.storage.filenames import log_file_name, safe_stem
+from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.storage.resume import SOURCES, reuse_or_archive
 from support.commands import roamcheck
 
 SAMPLES = Path(__file__).parents[2] / "compat" / "samples" / "c5a61bd"

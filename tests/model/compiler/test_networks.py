@@ -22,8 +22,8 @@ from roamcheck import (
     Walk,
     check,
 )
-from roamcheck.checker.verdict import Holds, Reachable, Unknown, Unreachable, Violated
-from roamcheck.spec.errors import ModelError
+from roamcheck.checker.verdicts.verdict import Holds, Reachable, Unknown, Unreachable, Violated
+from roamcheck.nodes.errors import ModelError
 from support.networks import (
     Heart,
     Inn,

@@ -12,7 +12,7 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
-from roamcheck.checker.verdict import Violated
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.scenario import as_data, from_data
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.protocols import PROTOCOLS

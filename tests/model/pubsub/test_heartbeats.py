@@ -12,20 +12,20 @@ from typing import Any
 import pytest
 
 from roamcheck import Result, check, load
-from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.enumeration.generator import enumerate_scenarios
-from roamcheck.checker.pubsub.enumeration.space import HEARTBEAT_KINDS, Bounds, Size, to_scenario
-from roamcheck.checker.pubsub.proofs.induction import InductionResult
-from roamcheck.checker.pubsub.proofs.next_hops import (
+from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
+from roamcheck.checker.explorer.enumeration.space import HEARTBEAT_KINDS, Bounds, Size, to_scenario
+from roamcheck.checker.proofs.induction import InductionResult
+from roamcheck.checker.proofs.next_hops import (
     CASES,
     NO_HOP_CYCLE,
     RANK_ORDER,
     RECEIVE_HEARTBEAT,
     induct,
 )
-from roamcheck.checker.pubsub.proofs.symbolic import Oracle
+from roamcheck.checker.proofs.symbolic import Oracle
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.verdict import Violated
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Disabled, State, StepKind, fire
 from roamcheck.model.scenario import (
     Free,
@@ -37,10 +37,10 @@ from roamcheck.model.scenario import (
     parse_scenario,
     to_toml,
 )
+from roamcheck.nodes.interface import Close, NodeState, Open
 from roamcheck.spec.filters import parse_filter
 from roamcheck.spec.heartbeats import Heartbeat, Member, Station, priority
 from roamcheck.spec.messages import Pub, Sub
-from roamcheck.spec.node import Close, NodeState, Open
 from roamcheck.spec.pubsub import BrokerNode, family
 from roamcheck.spec.readings import PRINTED
 

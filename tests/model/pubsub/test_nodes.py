@@ -13,8 +13,8 @@ from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scen
 from roamcheck.model.interface import Model, StepKind, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.interface import NodeState
 from roamcheck.spec.messages import Pub, PubFor, Sub
-from roamcheck.spec.node import NodeState
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, family
 from support.footprints import enabled, walk

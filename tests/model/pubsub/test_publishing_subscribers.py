@@ -6,9 +6,9 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdict import Violated
+from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.nodes.interface import Note
 from roamcheck.spec.messages import Entry, Pub
-from roamcheck.spec.node import Note
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, family
 from roamcheck.spec.state import Broker, Owed

@@ -9,11 +9,11 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.loading.loader import scenario_system
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.vacuity import explore_with_vacuity
-from roamcheck.checker.verdict import Exploration, Holds, Unknown, Violated
+from roamcheck.checker.verdicts.vacuity import explore_with_vacuity
+from roamcheck.checker.verdicts.verdict import Exploration, Holds, Unknown, Violated
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.scenario import from_data
 from support.runs import Run

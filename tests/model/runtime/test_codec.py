@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck.model.runtime.codec import MessageCodec
 from roamcheck.model.runtime.definitions import definitions
-from roamcheck.spec.errors import ModelError
+from roamcheck.nodes.errors import ModelError
 
 
 class Colour(Enum):

@@ -1,4 +1,4 @@
-"""The kernel that fingerprints canonical forms; see `checker/symmetry/canonical.py`."""
+"""The kernel that fingerprints canonical forms; see `checker/engines/symmetry/canonical.py`."""
 
 from __future__ import annotations
 

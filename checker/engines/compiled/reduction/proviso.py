@@ -12,10 +12,10 @@ from collections.abc import Callable
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled import cycle_candidates
+from roamcheck.checker.engines.compiled.cycles import cycle_candidates
 from roamcheck.checker.engines.compiled.reconstruct import rebuild
 from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.verdict import Progress
+from roamcheck.checker.verdicts.verdict import Progress
 
 
 def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None] | None) -> None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.engines.compiled.store import StoreError
+from roamcheck.checker.engines.compiled.storage.store import StoreError
 from roamcheck.checker.engines.reference import StopSearch
-from roamcheck.checker.verdict import Counterexample
+from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import PropertyKind
 
 MAX_STATES = 100_000  # for the unreduced search

@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker import sources
 from roamcheck.checker.engines.compiled.kernels import jit
+from roamcheck.checker.storage import sources
 
 DIGEST_SCRIPT = (
-    "import sys; sys.path.insert(0, sys.argv[1])\nfrom roamcheck.checker.sources import"
+    "import sys; sys.path.insert(0, sys.argv[1])\nfrom roamcheck.checker.storage.sources import"
     " digest\nprint(digest('package'))"
 )
 

@@ -14,13 +14,14 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled import memory, search, workers
+from roamcheck.checker.engines.compiled import search, workers
 from roamcheck.checker.engines.compiled.commit import build_new_states
 from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.reduction.proviso import run_to_completion
 from roamcheck.checker.engines.compiled.search import CompiledSearch
+from roamcheck.checker.engines.compiled.storage import memory
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdict import Exploration, Violated
+from roamcheck.checker.verdicts.verdict import Exploration, Violated
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -35,7 +36,7 @@ from roamcheck.model.interface import (
     StepContext,
     StepKind,
 )
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support import random_models
 from support.ideal_world import ideal_config
 from support.profiles import examples

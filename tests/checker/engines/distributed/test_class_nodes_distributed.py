@@ -10,8 +10,8 @@ import roamcheck
 from roamcheck import Crash, Network, Node, Restart, Tell
 from roamcheck.checker.engines import dispatch
 from roamcheck.checker.engines.distributed import engine
-from roamcheck.checker.objects.guards import Guards
-from roamcheck.spec.errors import EngineSetupError, ModelError
+from roamcheck.nodes.errors import EngineSetupError, ModelError
+from roamcheck.nodes.guards.purity import Guards
 from support.local_cluster import PicklingCluster, comparable_result
 
 pytestmark = pytest.mark.integration

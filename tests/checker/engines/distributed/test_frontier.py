@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.engines.compiled.manifest import CheckpointError
+from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
 from roamcheck.checker.engines.distributed import files, frontier, tasks
 from roamcheck.checker.engines.distributed.blocks import (
     Block,
@@ -33,9 +33,9 @@ from roamcheck.checker.engines.distributed.cycles import reversible_changes
 from roamcheck.checker.engines.distributed.expander import Expander, change_id
 from roamcheck.checker.engines.distributed.replica import Replica
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdict import Exploration, HoldsWithin, Unknown, Violated
+from roamcheck.checker.verdicts.verdict import Exploration, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
-from roamcheck.spec.violation import Violation
+from roamcheck.nodes.violation import Violation
 from support import random_models
 from support.ideal_world import ideal_config
 from support.local_cluster import LocalCluster, explore

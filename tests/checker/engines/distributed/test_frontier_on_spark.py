@@ -22,9 +22,9 @@ from roamcheck.checker.engines.distributed import cycles, engine
 from roamcheck.checker.engines.distributed.jobs import Cluster
 from roamcheck.checker.engines.distributed.replica import explored_model
 from roamcheck.checker.spark.session import GATEWAY_VARIABLES, spark_session
-from roamcheck.checker.verdict import Exploration
+from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model
-from roamcheck.spec.errors import EngineSetupError
+from roamcheck.nodes.errors import EngineSetupError
 from support.local_cluster import comparable_result
 from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone_cluster
 

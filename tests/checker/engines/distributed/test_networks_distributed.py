@@ -18,9 +18,9 @@ from roamcheck import ALL, Network, Tell
 from roamcheck.checker.engines import dispatch
 from roamcheck.checker.engines.distributed import engine, frontier, liveness
 from roamcheck.checker.engines.distributed.task_errors import error_report, raise_reported
-from roamcheck.checker.verdict import Unknown
+from roamcheck.checker.verdicts.verdict import Unknown
 from roamcheck.model.interface import PropertyKind
-from roamcheck.spec.errors import EngineSetupError, ModelError, RebuildModel, UsageError
+from roamcheck.nodes.errors import EngineSetupError, ModelError, RebuildModel, UsageError
 from support.local_cluster import PicklingCluster, comparable_result, explore
 from support.random_networks import Style, random_network
 from support.toys import counter, never

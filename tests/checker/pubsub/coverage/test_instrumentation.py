@@ -76,8 +76,11 @@ def test_instrumented_modules_see_injected_builtins() -> None:
 @pytest.mark.parametrize(
     ("line", "message"),
     [
-        ("from .returns import on_return", "returns is imported by a module that comes before it"),
-        ("from . import returns", "must import its siblings as"),
+        (
+            "from ..algorithms.returns import on_return",
+            "returns is imported by a module that comes before it",
+        ),
+        ("from ..algorithms import returns", "must import its siblings as"),
         ("import roamcheck.spec.algorithms.returns", "must import its siblings as"),
     ],
 )

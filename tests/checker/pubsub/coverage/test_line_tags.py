@@ -18,7 +18,7 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
     select_numbering,
 )
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdict import Violated
+from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

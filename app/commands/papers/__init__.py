@@ -1,0 +1,1 @@
+"""The commands and options that concern only the bundled publish/subscribe protocols."""

@@ -1,0 +1,61 @@
+"""`roamcheck check --cost`: report worst-case message costs as JSON or as a table."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from roamcheck.app import report
+from roamcheck.app.options import CheckOptions, to_config
+from roamcheck.checker.loading.loader import read_scenario
+
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.config import ScenarioConfig
+    from roamcheck.checker.pubsub.costs import Cost
+
+cost_option = click.option(
+    "--cost",
+    is_flag=True,
+    help="Also report the worst-case message count and the longest causal chains.",
+)
+
+
+def countable_config(target: str, options: CheckOptions) -> ScenarioConfig:
+    """Return the target's configuration, or refuse it if its messages cannot be counted."""
+    from roamcheck.checker.pubsub.costs import require_countable_messages
+
+    config = to_config(read_scenario(target), options)
+    require_countable_messages(config)
+    return config
+
+
+def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any]:
+    """Return the `cost` entry of the JSON result. A null value means unbounded."""
+    from roamcheck.checker.pubsub.costs import DEFAULT_MAX_STATES, worst_case_cost
+
+    with report.progress(f"{config.scenario.name}, cost") as observe:
+        result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)
+    return {"cost": {"unknown": result} if isinstance(result, str) else cost_to_json(result)}
+
+
+def cost_to_json(result: Cost) -> dict[str, Any]:
+    chains = {name: chain and chain._asdict() for name, chain in result.chains.items()}
+    return {"messages": result.messages, "chains": chains}
+
+
+def print_cost(data: dict[str, Any]) -> None:
+    """Print the `cost` entry of a JSON result as a table."""
+    if "unknown" in data:
+        report.say(f"cost unknown: {data['unknown']} (--max-states sets the state limit)")
+        return
+    messages = data["messages"]
+    bound = "unbounded (a cycle keeps sending)" if messages is None else f"at most {messages:,}"
+    report.say(f"messages in a run: {bound}; longest causal chains:")
+    report.table(
+        ("first message", "client links", "broker links", "matched or handled"),
+        [
+            (name, *(map(str, chain.values()) if chain else ["unbounded"] * 3))
+            for name, chain in data["chains"].items()
+        ],
+    )

@@ -1,0 +1,405 @@
+"""`scenarios --enumerate` and `check --enumerate`: list, save or check all bounded scenarios."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import islice, product
+from math import factorial, inf, prod
+from pathlib import Path
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from roamcheck.app import report
+from roamcheck.app.commands.results import save_traces
+from roamcheck.app.options import (
+    CheckOptions,
+    EnumerationOptions,
+    load_target,
+    refuse,
+    reject_options,
+    require_z3,
+    to_config,
+    warn_unused,
+)
+from roamcheck.checker.check import check_system
+from roamcheck.checker.explorer.enumeration.space import (
+    DEFAULT_KINDS,
+    KINDS,
+    LINK_KINDS,
+    NONE,
+    Bounds,
+    BoundsError,
+    Candidate,
+    Size,
+    to_scenario,
+)
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.traces.folder import TraceFolder
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.explorer.enumeration.batch import BatchSummary
+    from roamcheck.checker.pubsub.coverage.causes import Cause
+    from roamcheck.model.scenario import Scenario
+
+MAX_CANDIDATES = 50_000  # more require --yes
+CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
+SIZES = ("brokers", "components", *CLIENT_SIZES, "moves")
+HELP = {
+    "brokers": "Number of brokers, or a range such as 2-4.",
+    "components": "Number of trees in the initial overlay.",
+    "subscribers": "Number of subscribers, each with one filter.",
+    "publishers": "Number of publishers.",
+    "filters": "Number of filters, which are disjoint.",
+    "events": "Number of events, each published once.",
+    "moves": "Number of moves besides publications; a client hand-over counts as one.",
+}
+
+
+class Range(click.ParamType[range]):
+    """A command-line value of the form `N` or `A-B` (inclusive)."""
+
+    name = "range"
+
+    def convert(
+        self, value: object, param: click.Parameter | None, ctx: click.Context | None
+    ) -> range:
+        if isinstance(value, range):
+            return value
+        match = re.fullmatch(r"(\d{1,2})(?:-(\d{1,2}))?", str(value))
+        if match is None or int(match[2] or match[1]) < int(match[1]):
+            self.fail(
+                f"expected a number below 100 or a range such as 2-4, got {value!r}", param, ctx
+            )
+        return range(int(match[1]), int(match[2] or match[1]) + 1)
+
+
+def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add `--enumerate` and its bounds to a command."""
+    defaults = Size()
+    options = [
+        click.option(
+            "--enumerate",
+            "enumerating",
+            is_flag=True,
+            help="Generate all scenarios within the bounds, up to renaming (needs Z3).",
+        ),
+        *(
+            click.option(
+                f"--{name}",
+                type=Range(),
+                metavar="N|A-B",
+                default=str(getattr(defaults, name)),
+                show_default=True,
+                help=HELP[name],
+            )
+            for name in SIZES
+        ),
+        click.option(
+            "--overlay",
+            type=click.Choice(["abstract", "heartbeat"]),
+            default="abstract",
+            show_default=True,
+            help=(
+                "abstract: migrations and merges are moves. heartbeat: brokers build the tree"
+                " from heartbeats."
+            ),
+        ),
+        click.option(
+            "--kinds",
+            metavar="KIND,…",
+            help=(
+                f"Kinds of moves: {', '.join(KINDS)}. Default: all but publisher-move and link-up,"
+                " or link-down and link-up with --overlay heartbeat."
+            ),
+        ),
+        click.option(
+            "--leaders",
+            type=click.Choice(["each", "one"]),
+            default="each",
+            show_default=True,
+            help="Try each broker as the leader, or only one if the leader is irrelevant.",
+        ),
+        click.option(
+            "--unordered",
+            is_flag=True,
+            help="Make all moves concurrent, instead of enumerating every partial order.",
+        ),
+        click.option(
+            "--where",
+            multiple=True,
+            metavar="CONSTRAINT",
+            help='A constraint (repeatable), such as "two migrations concurrent".',
+        ),
+        click.option(
+            "--at-most",
+            type=click.IntRange(min=1),
+            metavar="N",
+            help="Stop after N scenarios.",
+        ),
+        click.option("--yes", is_flag=True, help=f"Allow more than {MAX_CANDIDATES:,} candidates."),
+    ]
+    for option in reversed(options):
+        command = option(command)
+    return command
+
+
+def reject_enumeration_bounds(*used: str) -> None:
+    """Refuse the bounds of `--enumerate` in a call without it, except those that are `used`."""
+    harmless = ("yes", "at_most")
+    bounds = EnumerationOptions.__annotations__.keys() - {*harmless, *used}
+    reject_options(bounds, "applies only with --enumerate")
+    warn_unused(harmless, "without --enumerate")
+
+
+def to_bounds(options: EnumerationOptions) -> Bounds:
+    """Validate the command-line options and convert them to `Bounds`. Raises BoundsError."""
+    from roamcheck.spec.protocols import OVERLAY
+
+    heartbeats = options["overlay"] == "heartbeat"
+    defaults = [KINDS[kind] for kind in (LINK_KINDS if heartbeats else DEFAULT_KINDS)]
+    kinds = defaults if options["kinds"] is None else options["kinds"].replace(" ", "").split(",")
+    for kind_name in kinds:
+        if kind_name not in KINDS:
+            raise BoundsError(
+                f"--kinds: unknown kind of move {kind_name!r}; choose from {', '.join(KINDS)}"
+            )
+    values: dict[str, Any] = {**options}
+    if values.get("protocol") == OVERLAY:  # this protocol has no clients
+        values |= dict.fromkeys(CLIENT_SIZES, (0,))
+    sizes = tuple(Size(*numbers) for numbers in product(*(values[name] for name in SIZES)))
+    for name in ("brokers", "components"):
+        if 0 in values[name]:
+            raise BoundsError(f"--{name} 0: must be at least 1")
+    largest = {name: values[name][-1] for name in SIZES}
+    renamings = prod(
+        map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
+    )
+    if max(renamings, factorial(largest["moves"])) > MAX_CANDIDATES:
+        name = max(largest, key=lambda name: largest[name])
+        raise BoundsError(
+            f"--{name} {largest[name]}: too many for symmetry reduction, which tries at most"
+            f" {MAX_CANDIDATES:,} renamings per scenario; use a smaller value"
+        )
+    return Bounds(
+        sizes,
+        tuple(sorted({KINDS.index(kind_name) for kind_name in kinds})),
+        options["leaders"] == "each",
+        not options["unordered"],
+        heartbeats,
+    )
+
+
+def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
+    """Yield the scenarios while showing progress. Raises BoundsError, PhraseError or Undecided."""
+    from roamcheck.checker.explorer.enumeration import generator
+    from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
+
+    bounds, constraints = (
+        to_bounds(options),
+        tuple(parse_constraint(text) for text in options["where"]),
+    )
+    is_confirmed = options["yes"] or options["at_most"] is not None
+    estimate = options["at_most"] or generator.estimate(
+        bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
+    )
+    if estimate > MAX_CANDIDATES and not is_confirmed:
+        hint = "narrow the bounds, or add --where, --at-most N or --yes"
+        raise BoundsError(f"the bounds allow about {estimate:,.0f} candidates or more; {hint}")
+    candidates = islice(generator.enumerate_scenarios(bounds, constraints), options["at_most"])
+    with report.counting("candidates", estimate) as tick:
+        for number, candidate in enumerate(candidates, 1):
+            tick(number)
+            yield to_scenario(
+                candidate, scenario_name(candidate.size, number), scenario_title(candidate)
+            )
+
+
+def scenario_name(size: Size, number: int) -> str:
+    """Return a name such as `b4-s1-m2-000017`."""
+    return f"b{size.brokers}-s{size.subscribers}-m{size.moves}-{number:06}"
+
+
+def scenario_title(candidate: Candidate) -> str:
+    """Summarize the overlay, client placement, moves and their order in one line."""
+    overlay = " ".join(
+        f"b{b + 1}" if parent == NONE else f"b{b + 1}<b{parent + 1}"
+        for b, parent in enumerate(candidate.parents)
+    )
+    if candidate.radio is not None:
+        overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
+    clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)] + [
+        f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)
+    ]
+    units = [_format_move(kind, x, y) for kind, x, y in candidate.moves] + [
+        f"publish e{e + 1}" for e in range(candidate.size.events)
+    ]
+    order = [f"{units[i]} before {units[j]}" for i, j in candidate.before]
+    return "; ".join(filter(None, (overlay, " ".join(clients), ", ".join(units), *order)))
+
+
+def _format_move(kind: int, x: int, y: int) -> str:
+    name = KINDS[kind]
+    if name == "client-move":
+        return f"s{x + 1} to b{y + 1}"
+    if name == "publisher-move":
+        return f"p{x + 1} to b{y + 1}"
+    if y == NONE:
+        return f"{name} b{x + 1}"
+    return (
+        f"{name} b{x + 1}–b{y + 1}" if name.startswith("link") else f"{name} b{x + 1} to b{y + 1}"
+    )
+
+
+def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> ExitCode | None:
+    """Run `task`, which returns the number of scenarios, and report any failure.
+
+    Return the exit code of the failure or interrupt, or None on success.
+    """
+
+    try:
+        require_z3("--enumerate")
+    except EngineSetupError as error:
+        return refuse(error)
+    from concurrent.futures.process import BrokenProcessPool
+
+    from roamcheck.checker.pubsub.solver import Undecided
+
+    try:
+        with defer_interrupts():
+            count = task()
+        return None if count else refuse(BoundsError(explain_empty_result(options)))
+    except RoamcheckError as error:
+        return refuse(error)
+    except Undecided as error:
+        report.warn(f"error: {error}")
+        return ExitCode.UNDECIDED
+    except (MemoryError, BrokenProcessPool):
+        report.warn("error: out of memory, or a worker was killed; the results are partial")
+        return ExitCode.UNDECIDED
+    except KeyboardInterrupt:
+        return ExitCode.INTERRUPTED
+
+
+def explain_empty_result(options: EnumerationOptions) -> str:
+    """Return a message that names the unsatisfiable constraint or bounds."""
+    from roamcheck.checker.explorer.enumeration import generator
+    from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
+
+    bounds = to_bounds(options)
+    for text in options["where"]:
+        if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
+            return f"no scenario within these bounds satisfies --where {text!r}; widen them"
+    return (
+        "no scenario within these bounds satisfies all --where constraints together"
+        if options["where"]
+        else "no scenario within these bounds can fire all its moves; change the sizes or --kinds"
+    )
+
+
+# ---- scenarios --enumerate -----------------------------------------------------------------------
+
+
+def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
+    """Print one line per scenario, or save each in the folder `out`, then exit."""
+    from roamcheck.checker.storage.files import require_writable_folder, write_text
+    from roamcheck.model.scenario import to_toml
+    from roamcheck.model.scenario.serializer import as_json_output
+
+    lines, start_time, count = report.JsonLines(json_to), monotonic(), 0
+
+    def show() -> int:
+        nonlocal count
+        if out is not None:
+            require_writable_folder(Path(out))
+        for scenario in generate_scenarios(options):
+            count += 1
+            lines.add(as_json_output(scenario))
+            if out is not None:
+                write_text(Path(out) / f"{scenario.name}.toml", to_toml(scenario))
+            elif not lines.quiet:
+                report.say(f"{scenario.name}  {scenario.title}")
+        return count
+
+    code = run_enumeration(show, options)
+    if count:
+        where = f", written to {out}" if out is not None else ""
+        report.warn(
+            f"{'interrupted after ' if code is ExitCode.INTERRUPTED else ''}{count:,}"
+            f" scenario{'' if count == 1 else 's'}{where}, {monotonic() - start_time:.1f} s"
+        )
+    sys.exit(ExitCode.HOLDS if code is None else code)
+
+
+# ---- check --enumerate ---------------------------------------------------------------------------
+
+
+def check_all(options: CheckOptions, json_to: str | None, traces: str | None) -> None:
+    """Check every scenario, summarize the violations by property and cause, then exit."""
+    from roamcheck.checker.explorer.enumeration import batch
+    from roamcheck.checker.storage.files import require_writable_folder
+
+    lines, start_time, summary = report.JsonLines(json_to), monotonic(), batch.BatchSummary()
+    written: dict[Cause, Path] = {}
+    folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
+
+    def explore() -> int:
+        if folder is not None:
+            require_writable_folder(Path(folder))
+        task = batch.BatchOptions(
+            partial(to_config, options=options),
+            options["mutant"],
+            options["max_states"],
+            options["max_depth"],
+            not options["no_reduction"],
+            int(options["fingerprint_bits"]),
+        )
+        for result in batch.check_scenarios(generate_scenarios(options), task, options["workers"]):
+            summary.add(result)
+            lines.add(batch.result_record(result))
+            check_interrupt()
+        return summary.scenarios
+
+    code, seconds = run_enumeration(explore, options), monotonic() - start_time
+    complete = code is None and (
+        options["at_most"] is None or summary.scenarios < options["at_most"]
+    )
+    if code is ExitCode.INTERRUPTED:
+        report.warn("interrupted; the results are partial")
+    try:
+        if summary.scenarios:
+            lines.add(batch.summary_record(summary, complete, seconds))
+            written = write_examples(summary, options, folder)
+        lines.close()
+    except RoamcheckError as error:
+        code = refuse(error)
+    if summary.scenarios and not lines.quiet:
+        report.print_enumeration_summary(summary, complete, seconds, written)
+    for name, reason in summary.failed:
+        report.warn(f"error: {name}: the model failed: {reason}")
+    sys.exit(summary.exit_code if code is None else code)
+
+
+def write_examples(
+    summary: BatchSummary, options: CheckOptions, folder: str | None
+) -> dict[Cause, Path]:
+    """Save the shortest trace of each cause and return the paths by cause. Raises FileError."""
+    # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
+    if folder is None or not summary.causes or options["mutant"] is not None:
+        return {}
+    traces, saved, paths = TraceFolder(Path(folder)), dict[str, dict[str, Path]](), {}
+    limits = EngineOptions(options["max_states"], options["max_depth"], reduce=False)
+    for cause, example in summary.ranked_causes():
+        name = example.scenario.name
+        if name not in saved:
+            result = check_system(load_target(example.scenario, options), options=limits)
+            saved[name] = save_traces(result, traces)
+        paths[cause] = saved[name][cause.property]
+    return paths

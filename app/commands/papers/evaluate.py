@@ -1,0 +1,294 @@
+"""`roamcheck evaluate`: reproduce the papers' evaluation and compare it with their results."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from statistics import quantiles
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from roamcheck.app import report
+from roamcheck.app.commands.sweep import SPARK_OPTIONS, add_options, require_pyarrow
+from roamcheck.app.commands.sweep_report import local_folder, spark_properties
+from roamcheck.app.figures import write_figures
+from roamcheck.app.options import SEED, common_options, parse_assignments, refuse, warn_unused
+from roamcheck.checker.spark.failures import SparkJobError
+from roamcheck.checker.sweeps import grid
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import RoamcheckError, UsageError
+from roamcheck.simulator.radio.parameters import CONFIGURATIONS
+
+from .radio_simulation import (
+    MetricsRow,
+    medians,
+    print_metrics,
+    published_metrics,
+    warn_unused_by_aodv,
+    warn_unused_readings,
+)
+
+if TYPE_CHECKING:
+    from roamcheck.checker.sweeps.jobs import Job
+    from roamcheck.checker.sweeps.storage import Store
+
+    from .evaluation_jobs import Evaluation
+
+RESUME_HINT = "finished runs are kept, and --resume continues"
+PROTOCOLS = ("mft-pubsub", "mft-pubsub amended", "mft-pubsub-r", "aodv")
+Cell = tuple[str, str, str]  # configuration, speed, protocol
+
+
+@click.command(
+    epilog="Example: roamcheck evaluate C2 C4 --speeds 2,10 --out evaluation.d --figures figures"
+)
+@click.argument("names", nargs=-1, metavar="[C2|C4|C8|C16|C32]...")
+@click.option("--speeds", default="2,4,6,8,10", show_default=True, help="In m/s.")
+@click.option(
+    "--protocols",
+    default=",".join(PROTOCOLS),
+    show_default=True,
+    help="Protocols, each optionally followed by a space and a set of readings.",
+)
+@click.option(
+    "--seeds",
+    "--runs",
+    type=click.IntRange(min=1),
+    default=10,
+    show_default=True,
+    metavar="N",
+    help="Runs per configuration, speed and protocol.",
+)
+@SEED
+@click.option("--set", "given", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
+@click.option("--reading", multiple=True, metavar="NAME=VALUE", help="As in `simulate`.")
+@add_options(SPARK_OPTIONS)
+@click.option("--out", required=True, metavar="DIR", help="The output folder: a path or a URI.")
+@click.option("--resume", is_flag=True, help="Continue the evaluation in DIR.")
+@click.option("--figures", metavar="DIR", help="Draw the papers' figures 5 to 9 into DIR.")
+@common_options
+def evaluate(
+    names: tuple[str, ...],
+    speeds: str,
+    protocols: str,
+    seeds: int,
+    seed: int,
+    given: tuple[str, ...],
+    reading: tuple[str, ...],
+    master: str | None,
+    conf: tuple[str, ...],
+    out: str,
+    resume: bool,
+    figures: str | None,
+    json_to: str | None,
+) -> None:
+    """Reproduce the papers' evaluation: C2 to C32, at every speed, with every protocol.
+
+    The runs are stored in DIR as Parquet. Their medians are printed with the published values.
+
+    Exit code: 0 finished, 2 bad input, 3 a run or Spark failed, 130 interrupted. Finished runs are
+    always kept.
+    """
+    require_pyarrow()
+    from roamcheck.checker.sweeps.pipeline import sweep_session
+    from roamcheck.checker.sweeps.storage import open_store
+
+    from .evaluation_jobs import SCHEMA, Evaluation, collect_records
+
+    lines = report.JsonLines(json_to)
+    try:
+        points = grid_points(
+            names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
+        )
+        evaluation = Evaluation(
+            parse_assignments(given, "--set"), parse_assignments(reading, "--reading")
+        )
+        if "speed" in evaluation.params:
+            raise UsageError("--set speed would override the speed of every row; use --speeds")
+        if all(point["protocol"] == "aodv" for point in points):
+            warn_unused(["reading"], "on aodv, which has no readings")
+            warn_unused_by_aodv(evaluation.params)
+        jobs, figure_folder = [*evaluation.jobs(points)], local_folder("--figures", figures)
+        warn_unused_readings((p["protocol"].partition(" ")[0] for p in points), evaluation.reading)
+        with sweep_session(master, spark_properties(master, conf)) as session:
+            store = open_store(out, session, SCHEMA)
+            code = run_evaluation(evaluation, jobs, store, resume)
+            records = collect_records(store, jobs)
+        finished = [record for record in records if "error" not in record]
+        figure_paths = [] if figure_folder is None else save_figures(figure_folder, finished)
+    except RoamcheckError as error:
+        lines.add({"error": str(error)})
+        sys.exit(refuse(error))
+    for record in records:
+        lines.add(record)
+        if "error" in record:
+            run = " ".join(f"{name}={value}" for name, value in record["set"].items())
+            report.warn(f"error: {run}: {record['error']}")
+            code = code or ExitCode.UNDECIDED
+    lines.close()
+    if not lines.quiet:
+        print_medians(finished)
+        report.say("\n".join([f"{len(finished):,} runs in {out}", *map(str, figure_paths)]))
+    sys.exit(code)
+
+
+def grid_points(
+    names: Sequence[str], speeds: str, protocols: str, seeds: Sequence[int]
+) -> list[grid.Point]:
+    """Return all runs, ordered by seed so that an interrupt leaves some results in every cell."""
+    axes = {
+        "seed": ",".join(map(str, seeds)),
+        "configuration": ",".join(names),
+        "speed": speeds,
+        "protocol": protocols,
+    }
+    return grid.expand_grid(axes)
+
+
+def run_evaluation(
+    evaluation: Evaluation, jobs: Sequence[Job], store: Store, resume: bool
+) -> ExitCode:
+    """Run the jobs that `store` lacks. If they end early, say why and return the exit code."""
+    from roamcheck.checker.sweeps.pipeline import run_jobs
+
+    inputs = {"--set": evaluation.params, "--reading": evaluation.reading}
+    store.prepare("evaluation", inputs, len(jobs), resume)
+    try:
+        with report.status() as set_status:
+            run_jobs(store, jobs, evaluation, set_status)
+    except KeyboardInterrupt:
+        report.warn(f"interrupted; {RESUME_HINT}")
+        return ExitCode.INTERRUPTED
+    except (SparkJobError, OSError, MemoryError) as error:
+        report.warn(f"error: {str(error) or 'out of memory'}; {RESUME_HINT}")
+        return ExitCode.UNDECIDED
+    return ExitCode.HOLDS
+
+
+# ---- Output --------------------------------------------------------------------------------------
+
+
+def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mapping[str, Any]]]:
+    """Group the records by configuration, speed and protocol."""
+    groups: dict[Cell, list[Mapping[str, Any]]] = {}
+    for record in records:
+        point = record["set"]
+        groups.setdefault((point["configuration"], point["speed"], point["protocol"]), []).append(
+            record
+        )
+    return groups
+
+
+def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
+    """Print each cell's medians above the published values."""
+    rows: list[MetricsRow] = []
+    previous = None
+    order = list(CONFIGURATIONS)
+    groups = sorted(
+        group_by_cell(records).items(),
+        key=lambda entry: (order.index(entry[0][0]), float(entry[0][1])),
+    )
+    for (name, speed, protocol), runs in groups:
+        label = f"{name}, {speed} m/s"
+        rows.append(([label if label != previous else "", protocol], medians(runs)))
+        previous = label
+        if protocol in ("mft-pubsub", "aodv") and (
+            entry := published_metrics(name, speed, protocol)
+        ):
+            rows.append((["", "  published"], entry))
+    print_metrics(["", "medians of"], rows)
+
+
+FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmic
+    ("figure-5-delivery-rate", "rate", "fraction of expected events delivered", False),
+    ("figure-6-delivered", "received", "events received per subscriber", False),
+    ("figure-7-delay", "delay", "seconds from publisher to subscriber", True),
+    ("figure-8-hops", "hops", "hops from publisher to subscriber", False),
+    ("figure-8b-max-hops", "max_hops", "maximum hops of a delivered event", True),
+    ("figure-9-messages", "sent", "frames sent per node", True),
+    ("overall-delivery-rate", "overall_rate", "fraction of all events delivered", False),
+)
+
+
+def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Path]:
+    """Draw the papers' figures 5 to 9 and return their paths. Raises FileError,
+    EngineSetupError.
+    """
+    builders = {
+        name: partial(plot_metric, records, key, label, logarithmic)
+        for name, key, label, logarithmic in FIGURES
+        if all(key in record for record in records)
+    }
+    return write_figures(folder, builders if records else {})
+
+
+def plot_metric(
+    records: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic: bool
+) -> Any:
+    """Plot a metric's medians and quartiles, one panel per speed. Published values are dashed."""
+    from matplotlib.figure import Figure
+
+    groups = group_by_cell(records)
+    names = [name for name in CONFIGURATIONS if any(name == entry[0] for entry in groups)]
+    speeds = sorted({entry[1] for entry in groups}, key=float)
+    protocols = list(dict.fromkeys(entry[2] for entry in groups))
+    plot = Figure(figsize=(2.4 * len(speeds) + 1, 3))
+    panels = plot.subplots(1, len(speeds), sharey=True, squeeze=False)[0]
+    for axes, speed in zip(panels, speeds, strict=True):
+        for number, protocol in enumerate(protocols):
+            series = [
+                (x, groups[name, speed, protocol])
+                for x, name in enumerate(names)
+                if (name, speed, protocol) in groups
+            ]
+            spread = [quartiles([run[key] for run in runs]) for _, runs in series]
+            positions = [x + 0.08 * (number - (len(protocols) - 1) / 2) for x, _ in series]
+            errors = [
+                [entry[1] - entry[0] for entry in spread],
+                [entry[2] - entry[1] for entry in spread],
+            ]
+            axes.errorbar(
+                positions,
+                [entry[1] for entry in spread],
+                yerr=errors,
+                color=f"C{number}",
+                marker="o",
+                markersize=3,
+                capsize=2,
+                linewidth=1,
+                label=protocol,
+            )
+            published = [
+                (x, published_metrics(name, speed, protocol)) for x, name in enumerate(names)
+            ]
+            if protocol in ("mft-pubsub", "aodv") and all(
+                entry and key in entry for _, entry in published
+            ):
+                axes.plot(
+                    [x for x, _ in published],
+                    [entry[key] for _, entry in published if entry],
+                    color=f"C{number}",
+                    linestyle="--",
+                    linewidth=1,
+                    label=f"{protocol}, published",
+                )
+        axes.set_title(f"{speed} m/s")
+        axes.set_xticks(range(len(names)), names)
+        if logarithmic:
+            axes.set_yscale("log")
+        elif key in ("rate", "overall_rate"):
+            axes.set_ylim(0, 1.05)
+    panels[0].set_ylabel(label)
+    panels[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)
+    return plot
+
+
+def quartiles(values: Sequence[float]) -> tuple[float, float, float]:
+    """Return the lower quartile, the median and the upper quartile."""
+    if len(values) < 2:
+        return values[0], values[0], values[0]
+    low, mid, high = quantiles(values, n=4, method="inclusive")
+    return low, mid, high

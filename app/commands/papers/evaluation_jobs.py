@@ -1,0 +1,98 @@
+"""The runs of `roamcheck evaluate` as jobs of the sweep pipeline, and the files they yield."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, fields
+
+import pyarrow as pa
+
+from roamcheck.checker.sweeps.grid import Point
+from roamcheck.checker.sweeps.jobs import Job, signature
+from roamcheck.checker.sweeps.parquet import write_table
+from roamcheck.checker.sweeps.schema import BOOKKEEPING, Row
+from roamcheck.checker.sweeps.storage import LocalStore, Store
+from roamcheck.model import formats
+from roamcheck.nodes.errors import UsageError
+from roamcheck.simulator.radio.metrics import Metrics
+
+from .radio_simulation import ExperimentConfig, parse_config, run_record
+
+RUNS = "runs.parquet"
+RUN_SECONDS = 8.0  # the same for all, so that runs keep their order and each is one Spark task
+METRICS = ("rate", *(field.name for field in fields(Metrics)))
+SCHEMA = pa.schema(
+    [
+        *BOOKKEEPING,
+        ("configuration", pa.string()),
+        ("speed", pa.float64()),
+        ("protocol", pa.string()),
+        *((name, pa.float64()) for name in METRICS),
+        ("result", pa.string()),
+    ]
+)
+
+
+@dataclass(frozen=True)
+class Evaluation:
+    """The job function of an evaluation, with the values of --set and --reading."""
+
+    params: Mapping[str, str]
+    reading: Mapping[str, str]
+
+    def config_at(self, point: Point) -> ExperimentConfig:
+        """Return the configuration of one grid point. Raises UsageError."""
+        protocol, _, readings = point["protocol"].partition(" ")
+        overrides = {} if protocol == "aodv" else self.reading
+        return parse_config(
+            point["configuration"], point["speed"], protocol, readings, overrides, self.params
+        )
+
+    def jobs(self, points: Sequence[Point]) -> Iterator[Job]:
+        """Yield a job for each distinct point. Raises UsageError for an invalid one."""
+        by_key = {signature(point, self.params, self.reading): point for point in points}
+        for number, (key, point) in enumerate(by_key.items()):
+            self.config_at(point)
+            seed = int(point["seed"])
+            if seed.bit_length() > 63:
+                raise UsageError(f"a seed must be below 2**63, got {seed}")
+            yield Job(key, number, point, seed, RUN_SECONDS)
+
+    def __call__(self, job: Job) -> Row:
+        point, config = job.payload, self.config_at(job.payload)
+        record = run_record(config, int(point["seed"]))
+        return {
+            "configuration": config.configuration,
+            "speed": config.world.speed,
+            "protocol": point["protocol"],
+            **{name: record.get(name) for name in METRICS},
+            "result": json.dumps({"set": point, "also": [self.params, self.reading], **record}),
+        }
+
+
+def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
+    """Return the JSON records of the finished `jobs` in order, and update the derived files.
+
+    A failed run has the keys "set" and "error". The files also keep the runs of earlier commands.
+    """
+    stored = store.rows(["job", "number", "result", "error"])
+    rows = {row["job"]: row for row in sorted(stored, key=lambda row: (row["number"], row["job"]))}
+    records = {key: json.loads(row["result"]) for key, row in rows.items() if row["result"]}
+    if records and isinstance(store, LocalStore):
+        store.export_lines(records.values())
+        table = pa.Table.from_pylist(
+            [*map(flatten, records.values())], metadata={"format": formats.EVALUATION}
+        )
+        write_table(store.path / RUNS, table)
+    return [
+        records.get(job.key) or {"set": job.payload, "error": rows[job.key]["error"]}
+        for job in jobs
+        if job.key in rows
+    ]
+
+
+def flatten(record: Row) -> Row:
+    """Return a record as a row of runs.parquet."""
+    omitted = ("set", "also", "world", "seed")
+    return {**record["set"], **{key: record[key] for key in record if key not in omitted}}

@@ -1,0 +1,248 @@
+"""`roamcheck prove`: prove invariants by induction, or compare the filters of a scenario."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, TypedDict, Unpack
+
+import click
+
+from roamcheck.app import report
+from roamcheck.app.options import common_options, parse_assignments, refuse, require_z3, warn_unused
+from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.loading import loader
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import RoamcheckError, UsageError
+
+if TYPE_CHECKING:  # the prover imports Z3, which is optional
+    from roamcheck.checker.proofs.prover import Proof
+
+
+class ProveOptions(TypedDict):
+    """The command-line options that select and limit the proofs."""
+
+    properties: tuple[str, ...]
+    readings: str
+    reading: tuple[str, ...]
+    mutant: str | None
+    timeout: float
+
+
+@click.command(epilog="Example: roamcheck prove mft-pubsub --property timestamp-bound")
+@click.argument("protocols", nargs=-1, metavar="[PROTOCOL]…")
+@click.option(
+    "--property",
+    "properties",
+    multiple=True,
+    metavar="NAME",
+    help="Prove only this property (repeatable).",
+)
+@click.option(
+    "--readings",
+    default="printed",
+    show_default=True,
+    metavar="SET",
+    help="A named set of readings: printed, amended.",
+)
+@click.option(
+    "--reading",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="One reading (repeatable); see `roamcheck list readings`.",
+)
+@click.option(
+    "--mutant",
+    metavar="NAME",
+    help="Inject a bug into the algorithms (see `roamcheck list mutants`).",
+)
+@click.option(
+    "--timeout",
+    type=click.FloatRange(min=0, min_open=True),
+    default=300.0,
+    show_default=True,
+    metavar="S",
+    help="Time limit for all proofs together, in seconds.",
+)
+@click.option(
+    "--filters",
+    "scenario",
+    metavar="SCENARIO",
+    help="Instead, decide which filters of SCENARIO cover, overlap or equal each other.",
+)
+@common_options
+def prove(
+    protocols: tuple[str, ...],
+    json_to: str | None,
+    scenario: str | None,
+    **options: Unpack[ProveOptions],
+) -> None:
+    """Prove invariants of each published PROTOCOL (default: all) by induction.
+
+    The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
+    timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
+
+    If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
+    searched for a reachable violation. With --filters, a scenario's filters are compared instead.
+
+    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, or out of time),
+    130 interrupted.
+    """
+    lines = report.JsonLines(json_to)
+    try:
+        for target in filter(None, (*protocols, scenario)):
+            loader.require_scenario(target, "prove")
+        if scenario is not None:
+            warn_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
+        require_z3("prove")
+        code = (
+            compare_filters(scenario, lines)
+            if scenario is not None
+            else prove_all(protocols, lines, options)
+        )
+    except RoamcheckError as error:
+        code = refuse(error)
+    sys.exit(code)
+
+
+def prove_all(
+    protocols: tuple[str, ...], lines: report.JsonLines, options: ProveOptions
+) -> ExitCode:
+    """Prove and report the selected properties of each protocol. Raises UsageError."""
+    from roamcheck.checker.proofs import formatting, prover
+
+    for name in options["properties"]:
+        if name not in prover.PROVABLE:
+            raise UsageError(
+                f"--property: no proof is available for {name!r}; choose from"
+                f" {', '.join(prover.PROVABLE)}"
+            )
+    values = parse_assignments(options["reading"], "--reading")
+    targets = [
+        (name, *prover.select_readings(options["readings"], values, name))
+        for name in prover.select_protocols(protocols, options["mutant"])
+    ]
+    started, proofs, interrupted = time.monotonic(), [], False
+    with report.status() as observe:
+        engine = prover.Prover(options["mutant"], started + options["timeout"], observe)
+        try:
+            with defer_interrupts():
+                for protocol, readings, label in targets:
+                    for proof in engine.prove(
+                        protocol, readings, label, options["properties"] or prover.PROVABLE
+                    ):
+                        proofs.append(proof)
+                        lines.add(formatting.as_record(proof))
+        except KeyboardInterrupt:
+            interrupted = True
+    if not lines.quiet:
+        print_proofs(proofs, time.monotonic() - started)
+    if interrupted:
+        report.warn("interrupted; the remaining properties were not checked")
+        return ExitCode.INTERRUPTED
+    if not lines.quiet and all(proof.verdict == prover.NOT_APPLICABLE for proof in proofs):
+        report.say("nothing to prove: none of the selected properties applies")
+    return exit_code(proofs)
+
+
+def exit_code(proofs: Sequence[Proof]) -> ExitCode:
+    """Return the overall exit code. A violation takes precedence over an undecided proof."""
+    verdicts = {proof.verdict for proof in proofs}
+    if "violated" in verdicts:
+        return ExitCode.VIOLATED
+    undecided = verdicts & {"not-inductive", "unknown"} or any(
+        proof.unproved_assumptions for proof in proofs
+    )
+    return ExitCode.UNDECIDED if undecided else ExitCode.HOLDS
+
+
+def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
+    """Print the verdicts, the scope and strengthening of the proofs, and any counterexamples."""
+    from roamcheck.checker.proofs import arrow_links, next_hops
+    from roamcheck.checker.proofs.formatting import format_counterexample
+    from roamcheck.checker.proofs.induction import LINK_ASSUMPTION
+    from roamcheck.checker.proofs.next_hops import NO_HOP_CYCLE
+    from roamcheck.checker.proofs.prover import ALL_STRENGTHENINGS, ARROW, EXCLUSIONS
+    from roamcheck.checker.proofs.universe import SCOPE
+
+    rows = [
+        [
+            p.protocol,
+            p.label,
+            p.property,
+            p.verdict,
+            f"{p.paths:,}" if p.paths else "",
+            f"{p.seconds:.1f}",
+            verdict_details(p),
+        ]
+        for p in proofs
+    ]
+    report.table(("protocol", "readings", "property", "verdict", "paths", "s", "details"), rows)
+    attempted = dict.fromkeys(p.property for p in proofs if p.verdict != "not-applicable")
+    link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
+    local = ", ".join(name for name in attempted if name not in link_scopes)
+    if not attempted:
+        return
+    report.say(
+        f"{seconds:.1f} s in total\n\n`proved` means: for runs of any length, within the scope"
+        " below"
+    )
+    for name, scope in {local: (*SCOPE, LINK_ASSUMPTION), **link_scopes}.items():
+        if name and (name == local or name in attempted):
+            report.say(f"scope of {name}:")
+            for line in scope:
+                report.say(f"  {line}")
+    for name in attempted:
+        report.say(f"{name} is strengthened by:")
+        for line in ALL_STRENGTHENINGS[name]:
+            report.say(f"  {line}")
+        if name in EXCLUSIONS:
+            report.say(f"  not covered: {EXCLUSIONS[name]}")
+    for p in proofs:
+        for example in p.counterexamples:
+            report.say(
+                f"\n{p.protocol}, {p.property}: counterexample to induction for"
+                f" {'the property' if example.violates_property else 'its strengthening'}"
+            )
+            for line in format_counterexample(example):
+                report.say(line)
+
+
+def verdict_details(proof: Proof) -> str:
+    """Return the explanation that is shown next to a verdict."""
+    from roamcheck.checker.proofs.witness import Witness
+
+    parts = [proof.reason] if proof.reason else []
+    if isinstance(proof.reached, Witness):
+        radio = "" if proof.reached.radio == "reliable" else f", radio = {proof.reached.radio}"
+        parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}")
+    elif proof.reached is not None:
+        parts.append(str(proof.reached))
+    if proof.unproved_assumptions:
+        parts.append(f"assumes {', '.join(proof.unproved_assumptions)}, which is not proved")
+    if proof.reused_from:
+        parts.append(f"reused from {proof.reused_from} (same handlers and relevant readings)")
+    return "; ".join(parts)
+
+
+def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
+    """Print the relations between the filters of a scenario. Raises RoamcheckError."""
+    from roamcheck.checker.proofs.filter_logic import relations
+    from roamcheck.checker.pubsub.scenario_files import load_scenario
+    from roamcheck.spec.filters import describe
+
+    scenario = load_scenario(name)
+    results = list(relations(dict(scenario.filters)))
+    if not results and not lines.quiet:
+        warn_unused(["json_to"], "without filters to compare")
+    for relation in results:
+        lines.add({"scenario": scenario.name, **relation.as_record()})
+    if not lines.quiet:
+        for f, definition in scenario.filters:
+            report.say(f"{f}: {describe(definition)}")
+        report.table(
+            ("filter", "relation", "filter", "witness event"),
+            [relation.as_row() for relation in results],
+        )
+    return ExitCode.HOLDS

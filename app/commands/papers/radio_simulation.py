@@ -1,0 +1,293 @@
+"""`roamcheck simulate C8`: run one configuration of the papers' evaluation."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, fields, replace
+from math import isnan
+from pathlib import Path
+from statistics import median
+from typing import Any
+
+from roamcheck.app import report
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.nodes.errors import UsageError
+from roamcheck.simulator.radio.experiment import Experiment
+from roamcheck.simulator.radio.metrics import Metrics
+from roamcheck.simulator.radio.parameters import (
+    CONFIGURATIONS,
+    PUBSUB_ONLY,
+    SCENARIO_READINGS,
+    RadioParameters,
+    unmet_requirement,
+)
+from roamcheck.simulator.radio.published import AODV, EVENTS_PER_RUN, MFT_PUBSUB
+from roamcheck.spec.aodv import Careful
+from roamcheck.spec.protocols import PROTOCOLS
+from roamcheck.spec.readings import (
+    NAMED_SETS,
+    PRINTED,
+    READINGS,
+    SINCE_TIMESTAMP,
+    Readings,
+    named_set,
+)
+
+from .loss_diagnosis import Diagnosis, diagnose
+
+DEFAULT_RADIO_RUNS = 3
+DELIVERY_COLUMNS = (  # key, title, format
+    ("rate", "delivered", "{:.1%}"),
+    ("to_receive", "events", "{:,.0f}"),
+    ("overall_rate", "overall", "{:.1%}"),
+    ("twice", "dupl.", "{:,.1f}"),
+    ("rounds", "looped", "{:,.0f}"),
+)
+COST_COLUMNS = (
+    ("hops", "hops", "{:.2f}"),
+    ("max_hops", "max hops", "{:,g}"),
+    ("delay", "delay, s", "{:.3f}"),
+    ("sent", "frames", "{:,.0f}"),
+    ("migrations", "migrated", "{:.1f}"),
+)
+MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
+
+
+def parse_parameters(
+    overrides: Mapping[str, str], protocol: str
+) -> tuple[RadioParameters, Careful]:
+    """Return the radio parameters and AODV options after `--set`. Raises UsageError."""
+    types = {
+        field.name: type(getattr(RadioParameters(), field.name))
+        for field in fields(RadioParameters)
+    }
+    if protocol == "aodv":
+        types |= dict.fromkeys(Careful._fields, int)
+    changes: dict[str, Any] = {}
+    for name, text in overrides.items():
+        if name not in types:
+            raise UsageError(f"--set {name}: no such parameter; choose from {', '.join(types)}")
+        try:
+            changes[name] = types[name](text)
+        except ValueError:
+            expected = "a number" if types[name] is float else "an integer"
+            raise UsageError(f"--set {name}={text}: expected {expected}") from None
+        if requirement := unmet_requirement(name, changes[name]):
+            raise UsageError(f"{name}={text}: expected {requirement}")
+    aodv_options = {name: changes.pop(name) for name in Careful._fields if name in changes}
+    return replace(RadioParameters(), **changes), Careful(**aodv_options)
+
+
+def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
+    """Warn about each `--set` parameter that only the publish/subscribe protocols read."""
+    for name in sorted(PUBSUB_ONLY.intersection(overrides)):
+        report.warn(f"warning: --set {name} has no effect on aodv")
+
+
+def inapplicable_readings(protocol: str) -> dict[str, str]:
+    """Return the printed value of each reading that does not apply to `protocol`."""
+    return {r.name: r.printed for r in READINGS if not r.applies_to(protocol, by_messages=True)}
+
+
+def warn_unused_readings(protocols: Iterable[str], overrides: Mapping[str, str]) -> None:
+    """Warn about each `--reading` that the radio or one of the protocols does not read."""
+    for name in sorted(SCENARIO_READINGS.intersection(overrides)):
+        report.warn(f"warning: --reading {name} has no effect on the radio simulation")
+    for protocol in sorted(set(protocols) - {"aodv"}):
+        for name in sorted(inapplicable_readings(protocol).keys() & overrides.keys()):
+            report.warn(f"warning: --reading {name} has no effect on {protocol}")
+
+
+def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> Readings:
+    """Return the named set of readings with `overrides` applied. Raises ValueError."""
+    if protocol not in PROTOCOLS:
+        choices = ", ".join([*PROTOCOLS, "aodv"])
+        raise UsageError(f"no protocol is called {protocol!r}; choose from {choices}")
+    if "attach" not in PROTOCOLS[protocol].moves:
+        raise UsageError(f"{protocol} does not support the simulation's mobile clients")
+    label = label or "printed"
+    if label not in NAMED_SETS:
+        raise UsageError(f"no set of readings is called {label!r}; choose from printed, amended")
+    readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **overrides})
+    if readings.removed:
+        raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
+    if readings.replay == SINCE_TIMESTAMP:
+        raise UsageError("reading replay=since-timestamp needs static brokers; use a scenario")
+    readings = readings.with_values(inapplicable_readings(protocol))
+    if readings.acknowledged_links == "on":
+        raise UsageError("the radio acknowledges frames itself; omit acknowledged-links=on")
+    return readings
+
+
+@dataclass(frozen=True)
+class ExperimentConfig:
+    """Everything that determines a radio simulation, except its seed."""
+
+    configuration: str
+    protocol: str
+    readings: Readings
+    world: RadioParameters
+    aodv_options: Careful
+    mutant: str | None = None
+
+
+def parse_config(
+    name: str,
+    speed: str,
+    protocol: str,
+    readings: str,
+    reading: Mapping[str, str],
+    overrides: Mapping[str, str],
+    mutant: str | None = None,
+) -> ExperimentConfig:
+    """Validate the command's options and return their configuration. Raises ValueError."""
+    if name not in CONFIGURATIONS:
+        raise UsageError(f"no configuration {name!r}; choose from {', '.join(CONFIGURATIONS)}")
+    world, aodv_options = parse_parameters({"speed": speed, **overrides}, protocol)
+    if protocol != "aodv":
+        return ExperimentConfig(
+            name, protocol, parse_readings(protocol, readings, reading), world, aodv_options, mutant
+        )
+    if mutant or reading or readings:
+        raise UsageError("aodv has no readings or mutants; use --set, for example --set keeps=0")
+    return ExperimentConfig(name, protocol, PRINTED, world, aodv_options)
+
+
+def run_experiment(
+    config: ExperimentConfig, seed: int, progress: Callable[[float], None] = lambda _: None
+) -> Experiment:
+    """Simulate one run to its end, passing the simulated time to `progress`."""
+    run = Experiment(
+        CONFIGURATIONS[config.configuration],
+        config.protocol,
+        config.readings,
+        config.world,
+        seed,
+        None if config.mutant is None else apply(config.mutant),
+        config.aodv_options,
+    )
+    while run.advance(10.0):
+        progress(run.now)
+        check_interrupt()
+    return run
+
+
+def run_record(
+    config: ExperimentConfig, seed: int, run: Experiment | None = None
+) -> dict[str, Any]:
+    """Return the JSON record of `run`, simulating it first if it is not given."""
+    metrics = (run or run_experiment(config, seed)).metrics()
+    return {
+        "configuration": config.configuration,
+        "protocol": config.protocol,
+        "seed": seed,
+        **metrics_json(metrics),
+        "world": asdict(config.world),
+    }
+
+
+def simulate_radio(
+    config: ExperimentConfig,
+    runs: int,
+    seed: int,
+    lines: report.JsonLines,
+    speed: str,
+    log: str | None,
+) -> ExitCode:
+    """Simulate a configuration `runs` times, and print the results beside the published ones.
+
+    With `log`, each run's first reproducible delivery failure is saved there as a counterexample.
+    """
+    records: list[dict[str, Any]] = []
+    notes: list[str] = []
+    try:
+        with defer_interrupts(), report.status(config.configuration) as show:
+            for k in range(seed, seed + runs):
+                label = f"run {len(records) + 1} of {runs}"
+                run = run_experiment(config, k, lambda now: show(f"{label}, {now:.0f} s"))  # noqa: B023
+                records.append(run_record(config, k, run))
+                if log is not None:
+                    stem = f"{config.configuration}.{config.protocol}.{k}"
+                    diagnosis = diagnose(run, config.protocol, config.readings, Path(log), stem)
+                    records[-1]["trace"] = None if diagnosis is None else str(diagnosis.trace)
+                    notes.append(f"seed {k}: {describe_failure(run, diagnosis)}")
+                lines.add(records[-1])
+    except KeyboardInterrupt:
+        pass
+    lines.close()
+    if records and not lines.quiet:
+        print_runs(config, speed, records)
+        report.say("\n".join(notes)) if notes else None
+    if len(records) < runs:
+        report.warn("interrupted; these runs were finished")
+        return ExitCode.INTERRUPTED
+    return ExitCode.HOLDS
+
+
+def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:
+    """Return one line about the run's delivery failures and their counterexample."""
+    failures = run.delivery_failures()
+    if diagnosis is None:
+        if not failures:
+            return "every event was delivered exactly once"
+        return f"{len(failures)} events were lost or duplicated; no short counterexample found"
+    verb = "was delivered twice to" if diagnosis.failure.is_duplicate else "never reached"
+    return (
+        f"{diagnosis.failure.event} {verb} {diagnosis.failure.subscriber}; the checker"
+        f" reproduces this in {diagnosis.steps} steps: {diagnosis.trace}"
+    )
+
+
+def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any]]) -> None:
+    """Print a row for each run, their median, and the published values."""
+    sizes = CONFIGURATIONS[config.configuration]
+    report.say(
+        f"{config.configuration}: {sizes.brokers} brokers, {sizes.subscribers} subscribers and"
+        f" {sizes.publishers} publishers on {sizes.side:g} x {sizes.side:g} m, at {speed} m/s;"
+        f" {config.protocol}"
+    )
+    rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in records]
+    rows.append((["median"], medians(records)))
+    if (published := published_metrics(config.configuration, speed, config.protocol)) is not None:
+        is_same_protocol = config.protocol in ("mft-pubsub", "aodv")
+        rows.append((["published" if is_same_protocol else "(mft-pubsub)"], published))
+    print_metrics([""], rows)
+
+
+def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] | None:
+    """Return the published results, if any. Those of MFT-PubSub stand in for its whole family."""
+    metrics = (AODV if protocol == "aodv" else MFT_PUBSUB).get(
+        (name, float(speed))  # type: ignore[arg-type]
+    )
+    if metrics is None:
+        return None
+    return metrics_json(replace(metrics, overall_rate=metrics.received / EVENTS_PER_RUN))
+
+
+def metrics_json(metrics: Metrics) -> dict[str, float]:
+    """Return the known metrics and the delivery rate, rounded."""
+    values = {"rate": metrics.rate, **asdict(metrics)}
+    return {key: round(value, 6) for key, value in values.items() if not isnan(value)}
+
+
+def medians(records: Sequence[Mapping[str, Any]]) -> dict[str, float]:
+    """Return the median of each metric that all records have. Earlier releases stored fewer."""
+    return {
+        key: median(record[key] for record in records)
+        for key, _, _ in (*DELIVERY_COLUMNS, *COST_COLUMNS)
+        if all(key in record for record in records)
+    }
+
+
+def print_metrics(headings: Sequence[str], rows: Sequence[MetricsRow]) -> None:
+    """Print the delivery metrics and the costs as two tables, so that each fits 80 columns."""
+    for columns in (DELIVERY_COLUMNS, COST_COLUMNS):
+        cells = [
+            [*labels, *(spec.format(row[key]) if key in row else "" for key, _, spec in columns)]
+            for labels, row in rows
+        ]
+        report.table([*headings, *(title for _, title, _ in columns)], cells)
+        report.say("")
+    report.say("delivered: of the expected events, as in the papers; overall: of all events")

@@ -1,0 +1,402 @@
+"""Render the pages of `roamcheck explore`: an execution and the steps that can extend it.
+
+The URL encodes the whole execution, so the browser's history and bookmarks work as usual.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import lru_cache
+from html import escape
+from itertools import count
+from threading import Lock
+from typing import Any
+from urllib.parse import urlencode
+
+from roamcheck.checker.check import failure_of
+from roamcheck.checker.engines import auto
+from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.result import Result
+from roamcheck.checker.system import T
+from roamcheck.checker.traces.elapsed import is_tick
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.replay import (
+    Execution,
+    build_trace,
+    execute_step,
+    indices_in,
+    path_in,
+    position_in,
+    why_disabled,
+    with_violation,
+)
+from roamcheck.checker.traces.trace import Trace, TraceStep, live_node, with_times
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    Property,
+    PropertyKind,
+    State,
+    Step,
+    StepContext,
+    StepKind,
+)
+from roamcheck.nodes.errors import HandlerError, RebuildModel, ReplayMismatch, UsageError
+from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.violation import Violation
+
+from . import page
+from .condition import example_condition, parse
+from .export import view_of
+from .sources import edit_notice
+from .view import Row, TraceView
+
+LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
+MAX_SEARCH_STATES = 200_000  # when searching for a condition
+MAX_NEXT_STEPS = 40
+MAX_TICKS_PER_CLICK = 1_000
+MAX_RESTORED_NODES = 4_096
+
+
+def disabled_if_raising(step: Step) -> Step:
+    """Return a step that is disabled wherever this one raises, so that a search can go on."""
+
+    def act(context: StepContext) -> Disabled | None:
+        try:
+            return step.act(context)
+        except HandlerError:
+            return Disabled("no handler raises")
+
+    return replace(step, act=act)
+
+
+class Explorer:
+    """Renders the pages for one system. `result` supplies its model and its counterexamples."""
+
+    def __init__(
+        self, result: Result, token: str, digests: Mapping[str, str] | None = None
+    ) -> None:
+        if result.model is None:
+            raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
+        self.system, self.root, self.lock = result.system, f"/{token}/", Lock()
+        self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
+        # Addresses name steps by these numbers, which survive a rebuild of the model.
+        self.step_ids: dict[Hashable, int] = {}
+        self.steps_by_id: dict[int, Step] = {}
+        self.digests = digests or {}  # of the model's files when it was loaded
+        self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # conditions only read them
+        if result.failure is None:
+            self.load(result.model)
+        else:  # the result's model may exclude the steps that raise
+            self.system.with_model(self.load)
+
+    def load(self, model: Model) -> None:
+        """Use this build of the model from now on."""
+        self.model = model
+        self.ids = [
+            self.step_ids.setdefault((step.action, step.arguments), len(self.step_ids))
+            for step in model.steps
+        ]
+        self.steps_by_id |= zip(self.ids, model.steps, strict=True)
+        self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
+        self.graph = LazyGraph(self.model)
+        max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))
+        self.lookaheads = {
+            prop.name: Lookahead(self.model, prop, max_states, self.graph)
+            for prop in self.model.properties
+            if prop.kind in SUPPORTED_KINDS and prop.predicates
+        }
+
+    def respond(
+        self, render: Callable[[Execution, str], T], address: Execution, selected: str
+    ) -> T:
+        """Call `render` for the path in an address. Rebuild the model if it needs more branches."""
+
+        def attempt(model: Model) -> T:
+            if model is not self.model:
+                self.load(model)
+            try:
+                steps = indices_in(model, (self.steps_by_id[number] for number in address.steps))
+            except KeyError:
+                steps = (-1,)  # `trace` refuses it
+            return render(Execution(steps, address.initial), selected)
+
+        with self.lock:
+            with suppress(RebuildModel):
+                return attempt(self.model)
+            return self.system.with_model(attempt)
+
+    def query(self, path: Execution, selected: str) -> dict[str, object]:
+        """Return the URL parameters that encode a path and the selected property."""
+        steps = ".".join(str(self.ids[index]) for index in path.steps)
+        return {"from": path.initial, "run": steps, "of": selected}
+
+    def address(self, path: Execution, selected: str, page: str = "") -> str:
+        """Return the URL of the state at the end of `path`."""
+        return f"{self.root}{page}?" + urlencode(self.query(path, selected))
+
+    def link(self, path: Execution, selected: str, text: str, page: str = "") -> str:
+        """Return an HTML link to the state at the end of `path`."""
+        return f'<a href="{escape(self.address(path, selected, page))}">{escape(text)}</a>'
+
+    # ---- the page of a state ---------------------------------------------------------------------
+
+    def page(self, path: Execution, selected: str, error: str = "") -> str:
+        """Return the page that shows the execution `path` and the steps enabled after it."""
+        selected = (
+            selected
+            if selected in (*self.counterexamples, *self.lookaheads)
+            else next(iter([*self.counterexamples, *self.lookaheads]), "")
+        )
+        trace = self.trace(path, selected)
+        states, state = trace.vectors, trace.vectors[-1]
+        successors = [*self.successor_steps(trace)][:MAX_NEXT_STEPS]
+        first_visit = states.index(state)
+        is_cycle = trace.violation is None and first_visit < len(path.steps)
+        view = view_of(replace(trace, loop_start=first_visit) if is_cycle else trace, successors)
+        # No later step undoes the violation of a safety property.
+        has_failed = (
+            selected in self.first_violations(states)
+            and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
+        )
+        marks = [
+            "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
+            for s in successors
+        ]
+        if trace.violation is None:
+            view = self.with_progress_headline(
+                view,
+                path,
+                selected,
+                [m for s, m in zip(successors, marks, strict=True) if s.count == 1],
+            )
+            view = self.with_earlier_violation(view, states)
+        if is_cycle:
+            detail = f"This is the same state as after step {first_visit}."
+            sentence = f"After {len(path.steps)} steps, the execution has completed a cycle."
+            view = replace(view, sentence=sentence, detail=detail, is_failure=False)
+        return page.render_page(
+            view,
+            self.render_sidebar(path, selected, error, states),
+            self.render_next_steps(
+                path, state, selected, zip(successors, view.next_rows, marks, strict=True)
+            ),
+            self.render_navigation(path, selected),
+            edit_notice(self.digests),
+        )
+
+    def trace(self, path: Execution, preferred: str = "") -> Trace:
+        """Return the trace with the violation that it shows, trying property `preferred` first."""
+        is_known = all(0 <= index < len(self.model.steps) for index in path.steps)
+        if not is_known or not 0 <= path.initial < len(self.model.initial_states):
+            raise UsageError("the model has no such step or initial state")
+        trace = build_trace(self.system, self.model, path, engine="explore")
+        if any(step.error for step in trace.steps[:-1]):
+            raise UsageError("no step can follow an exception")
+        for name in dict.fromkeys(
+            [NO_EXCEPTION, preferred, *self.counterexamples, *self.lookaheads]
+        ):
+            if self.counterexamples.get(name) == path:
+                known = self.traces[name]
+                loop = known.loop_start and position_in(self.model, known, known.loop_start)
+                with suppress(ReplayMismatch):
+                    return with_violation(trace, name, loop, known.violation)
+            if name in (NO_EXCEPTION, *self.lookaheads):
+                with suppress(ReplayMismatch):
+                    return with_violation(trace, name, None, None)
+        return trace
+
+    def successor_steps(self, trace: Trace) -> Iterator[TraceStep]:
+        """Yield the steps that can follow the trace, numbered as rows of the chart."""
+        state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
+        indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
+        numbers = count(trace.length + 2)
+        # The many partitions come last, so that the limit on next steps hides nothing else.
+        for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
+            step = execute_step(self.system.presenter, self.model, 0, index, state)
+            if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
+                for option in (step, *self.longer_wait(step)):
+                    yield from with_times([replace(option, number=next(numbers))], trace.time or 0)
+
+    def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
+        """Yield a tick repeated until other steps are enabled, if that takes several."""
+        enabled = self.graph.enabled(self.graph.node_of(tick.before))
+        while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
+            if tick.error or self.graph.enabled(self.graph.node_of(tick.after)) != enabled:
+                break
+            later = execute_step(tick.presenter, self.model, 0, tick.index, tick.after)
+            if isinstance(later, Disabled) or later.error:
+                break
+            tick = replace(tick, after=later.after, count=tick.count + 1)
+        if tick.count > 1:
+            yield tick
+
+    def nodes(self, state: State) -> dict[str, Any]:
+        """Return the node objects by name, for conditions to read."""
+        nodes = self.system.presenter.nodes(self.model, state).items()
+        return {name: self.restore(n) if isinstance(n, Snapshot) else n for name, n in nodes}
+
+    def outlook_label(self, state: State, selected: str) -> str:
+        """Return a mark such as "can fail" for a state, or "" if the look-ahead is inconclusive."""
+        outlook = (
+            self.lookaheads[selected].outlook_from(state) if selected in self.lookaheads else None
+        )
+        return "" if outlook is None else outlook.label
+
+    def with_progress_headline(
+        self, view: TraceView, path: Execution, selected: str, marks: list[str]
+    ) -> TraceView:
+        """Return the view with the headline for an execution that shows no violation."""
+        steps, risky = len(path.steps), sum(mark.endswith("fail") for mark in marks)
+        position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
+        enabled = f"{len(marks)} {'step is' if len(marks) == 1 else 'steps are'} enabled"
+        detail = (
+            f"{enabled}; after {risky} of them “{selected}” can still be violated."
+            if risky
+            else f"{enabled}."
+        )
+        detail = detail if marks else "No step is enabled."
+        return replace(
+            view, sentence=f"{position}, no property is violated.", detail=detail, is_failure=False
+        )
+
+    def render_next_steps(
+        self,
+        path: Execution,
+        state: State,
+        selected: str,
+        choices: Iterable[tuple[TraceStep, Row, str]],
+    ) -> str:
+        """Return HTML with a link for each enabled step, and the list of disabled ones."""
+        lines = []
+        for step, row, mark in choices:
+            steps_taken = path.steps + (step.index,) * step.count
+            href = escape(self.address(Execution(steps_taken, path.initial), selected))
+            css_class = {"must fail": "bad", "safe": "safe"}.get(mark, "")
+            label = escape(row.brief)
+            badge = f' <i class="{css_class}">{mark}</i>'
+            lines.append(
+                f'<li><a href="{href}"><b>+</b><span><em>{label}</em>{badge}</span></a></li>'
+            )
+        heading = "Enabled steps" if lines else "No step is enabled"
+        disabled = "".join(f"<li>{escape(line)}</li>" for line in self.disabled_steps(state))
+        summary = "<summary>Disabled steps</summary>"
+        details = f'<details class="disabled">{summary}<ul>{disabled}</ul></details>'
+        steps = f'<p class="next">{heading}</p><ol class="coming">{"".join(lines)}</ol>'
+        return steps + (details if disabled else "")
+
+    def disabled_steps(self, state: State) -> Iterator[str]:
+        """Yield each disabled move or tick, and each delivery that must wait, with why."""
+        slots = LinkSlots.of(self.model)
+        occupied = slots.queues(state)
+        for step in self.model.steps:
+            arguments = dict(step.arguments)
+            if arguments.keys() & {"way", "which"}:  # further branches of an earlier step
+                continue
+            is_pending = (
+                step.action in ("deliver", "deliver ended")
+                and slots.source_queue(step, state) in occupied
+            )
+            is_move = is_tick(step) or step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
+            if (is_move or is_pending) and (guard := why_disabled(self.model, step, state)):
+                yield f"{step}: unmet guard: {guard}"
+
+    def render_sidebar(
+        self, path: Execution, selected: str, error: str, states: list[State]
+    ) -> str:
+        """Return HTML with the counterexample links, the search box and the property table."""
+        shortcuts = [self.link(target, name, name) for name, target in self.counterexamples.items()]
+        hidden_inputs = "".join(
+            f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
+            for name, value in self.query(path, selected).items()
+        )
+        example = escape(example_condition(self.nodes(states[-1])))
+        form = (
+            f'<form action="{self.root}find">{hidden_inputs}<label>Go to the next state where'
+            f' <input name="where" placeholder="{example}" autocomplete="off"></label></form>'
+        )
+        error_html = f'<p class="bad">{escape(error)}</p>' if error else ""
+        links = f"<p>Go to the counterexample for {' · '.join(shortcuts)}</p>" if shortcuts else ""
+        return f"{links}{form}{error_html}{self.render_properties(path, states)}"
+
+    def first_violations(self, states: list[State]) -> dict[str, int]:
+        """Return, for each property violated so far, the first step that violates it."""
+        first_steps = {}
+        for name, lookahead in self.lookaheads.items():
+            nodes = (lookahead.graph.node_of(state) for state in states)
+            number = next((n for n, node in enumerate(nodes) if lookahead.violation_in(node)), None)
+            if number is not None:
+                first_steps[name] = number
+        return first_steps
+
+    def with_earlier_violation(self, view: TraceView, states: list[State]) -> TraceView:
+        """Return the view with a headline for a violation in an earlier state, if there is one."""
+        violated = self.first_violations(states)
+        if not violated:
+            return view
+        name = min(violated, key=lambda name: violated[name])
+        sentence = f"Step {violated[name]} violated “{name}”; the current state does not."
+        return replace(view, sentence=sentence, is_failure=True)
+
+    def render_properties(self, path: Execution, states: list[State]) -> str:
+        """Return an HTML table that says which properties the execution has violated so far."""
+        rows, violated = [], self.first_violations(states)
+        for name in self.lookaheads:
+            bad = "bad" * (name in violated)
+            verdict = f"violated in step {violated[name]}" if name in violated else "holds so far"
+            rows.append(f'<tr><td>{self.link(path, name, name)}<td class="{bad}">{verdict}')
+        for other in self.model.properties:
+            if other.name not in self.lookaheads:
+                rows.append(f"<tr><td>{escape(other.name)}<td>not tracked here; use check")
+        table = f"<summary>Properties</summary><table>{''.join(rows)}</table>"
+        return f'<details class="so-far">{table}</details>'
+
+    def render_navigation(self, path: Execution, selected: str) -> str:
+        """Return the links to undo a step, restart, save the trace and switch initial states."""
+        links = []
+        if path.steps:
+            before = Execution(path.steps[:-1], path.initial)
+            links.append(self.link(before, selected, "undo the last step"))
+            links.append(self.link(Execution((), path.initial), selected, "restart"))
+            links.append(self.link(path, selected, "save as a trace", "trace"))
+        initial_count = len(self.model.initial_states)
+        if initial_count > 1:
+            other = Execution((), (path.initial + 1) % initial_count)
+            links.append(self.link(other, selected, f"next of {initial_count} initial states"))
+        return " · ".join(links)
+
+    # ---- searching for a state -------------------------------------------------------------------
+
+    def find(self, path: Execution, condition: str) -> Execution | str:
+        """Extend `path` to the nearest state that satisfies `condition`, or return why none does.
+
+        Raises ConditionError.
+        """
+        state = self.trace(path).vectors[-1]
+        holds = parse(condition, self.nodes(state))
+
+        def check(values: tuple[Any, ...]) -> Violation | None:
+            return Violation(condition) if holds(self.nodes(values)) else None
+
+        all_slots = tuple(range(len(self.model.layout.slots)))
+        goal = Property("found", PropertyKind.EVERY_STATE, (Predicate(all_slots, check),))
+        model = replace(self.model, initial_states=(state,), properties=(goal,))
+        if any(isinstance(getattr(value, "node", None), Snapshot) for value in state):
+            model = replace(model, steps=tuple(map(disabled_if_raising, model.steps)))
+        explored = auto.explore(model, max_states=MAX_SEARCH_STATES, first=True)
+        failure = failure_of(model, explored)  # may raise RebuildModel
+        verdict = explored.verdicts["found"]
+        if isinstance(verdict, Violated):
+            return Execution((*path.steps, *verdict.counterexample.steps), path.initial)
+        if failure is not None:
+            return f"The search for {condition} stopped at an exception: {failure.violation}"
+        if explored.complete:
+            return f"No state reachable from here satisfies {condition}"
+        searched = explored.counts.states
+        return f"The search stopped after {searched:,} states; none satisfies {condition}"

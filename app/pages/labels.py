@@ -1,0 +1,97 @@
+"""Format user-defined values compactly for trace pages, keeping their field names."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import fields, is_dataclass
+
+from roamcheck.checker.traces.changes import display_value
+from roamcheck.checker.traces.export import is_plain_data
+from roamcheck.nodes.values.snapshot import Packet, Snapshot
+
+from .view import Table, truncate
+
+MAX_LABEL = 34  # characters on an arrow
+MAX_CELL = 400  # characters of one value of a class node
+MAX_NAME = 18  # characters in an arrow's shortest label
+
+
+def named_fields(value: object) -> dict[str, object]:
+    """Return the fields of a dataclass or NamedTuple by name; {} for any other value."""
+    if is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name, None) for field in fields(value)}
+    if isinstance(value, tuple):
+        return dict(zip(getattr(value, "_fields", ()), value, strict=False))
+    return {}
+
+
+def shorten_enums(text: str) -> str:
+    """Replace each `<Colour.RED: 1>` in a repr with `Colour.RED`."""
+    return re.sub(r"<(\w+\.\w+): [^<>]*>", r"\1", text)
+
+
+def compact(value: object) -> str:
+    """Format a value, without quotes around the strings in containers."""
+    if type(value) is tuple:
+        return f"({', '.join(map(compact, value))})"
+    if isinstance(value, frozenset | set):
+        return f"{{{', '.join(sorted(map(compact, value)))}}}"
+    if isinstance(value, Packet):
+        return re.sub(r"(?<!\w)'([^\W\d]\w*)'", r"\1", str(value))
+    return shorten_enums(display_value(value)) or "''"
+
+
+def field_table(value: object) -> Table:
+    """Return a row for each field of a value, with a line for each item of a collection."""
+
+    def lines(content: object) -> list[str]:
+        if isinstance(content, frozenset | set):
+            return sorted(map(compact, content))
+        return [*map(compact, content)] if type(content) is tuple else [compact(content)]
+
+    if isinstance(value, Snapshot):
+        return [(path, [truncate(text, MAX_CELL)]) for path, text in value.paths().items()]
+    contents = named_fields(as_data(value)) or {"": value}
+    return [(name, lines(content)) for name, content in contents.items()]
+
+
+def as_data(message: object) -> object:
+    """Unpack a mutable message if it is a dataclass or NamedTuple of plain data."""
+    data = message.unpack() if isinstance(message, Packet) else None
+    return data if named_fields(data) and is_plain_data(data) else message
+
+
+def text_labels(text: str) -> tuple[str, ...]:
+    """Return the long and the short label of a message without fields."""
+    return truncate(text, MAX_LABEL), truncate(text, MAX_NAME)
+
+
+def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
+    """Return the alternative labels of each message, longest first.
+
+    Shorter labels omit whole fields, starting with those that vary least among these messages.
+    """
+    messages = [*map(as_data, messages)]
+    texts = [{name: compact(value) for name, value in named_fields(m).items()} for m in messages]
+    variants: dict[tuple[type, str], set[str]] = defaultdict(set)
+    for message, field_texts in zip(messages, texts, strict=True):
+        for name, text in field_texts.items():
+            variants[type(message), name].add(text)
+
+    def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
+        if not field_texts:
+            items = message if type(message) is tuple and message else (message,)
+            return text_labels(" ".join(map(compact, items)))
+        kind, labels = type(message), []
+        ranked = sorted(field_texts, key=lambda name: -len(variants[kind, name]))
+        for count in range(len(ranked), 0, -1):
+            kept = [
+                f"{name}={text}" for name, text in field_texts.items() if name in ranked[:count]
+            ]
+            labels.append(f"{kind.__name__}({', '.join(kept)}{', …' * (count < len(ranked))})")
+        fitting = (label for label in labels if len(label) <= MAX_LABEL)
+        return (*fitting, truncate(kind.__name__, MAX_NAME))
+
+    return [*map(alternatives, messages, texts)]

@@ -1,0 +1,120 @@
+"""Serve the explorer over HTTP, on the loopback interface only and under a random URL prefix."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from secrets import token_urlsafe
+from socketserver import ThreadingMixIn
+from typing import Any
+from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
+
+import bottle
+
+from roamcheck.checker.loading.watchdog import CallTimeout
+from roamcheck.checker.result import Result
+from roamcheck.checker.traces.replay import Execution, path_in
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.nodes.errors import RoamcheckError
+
+from .condition import ConditionError
+from .explorer import Explorer
+
+HEADERS = {
+    "Content-Security-Policy": (
+        "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:;"
+        " form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+    ),
+    "Referrer-Policy": "no-referrer",
+    "X-Content-Type-Options": "nosniff",
+    "Cache-Control": "no-store",
+}
+
+
+class ThreadingServer(ThreadingMixIn, WSGIServer):
+    """One thread per connection, because browsers open connections that they leave idle."""
+
+    daemon_threads = True
+
+
+class QuietRequestHandler(WSGIRequestHandler):
+    """A request handler that writes no access log."""
+
+    def log_message(self, format: str, *args: Any) -> None:
+        pass
+
+
+def serve(
+    result: Result, port: int, start: Trace | None = None, digests: Mapping[str, str] | None = None
+) -> tuple[WSGIServer, str]:
+    """Return a server on loopback, and the address of the page for `start`. Raises OSError.
+
+    Pages show a notice once a file in `digests` has been edited.
+    """
+    token = token_urlsafe(12)
+    explorer = Explorer(result, token, digests)
+    server = make_server(
+        "127.0.0.1", port, build_app(explorer, token), ThreadingServer, QuietRequestHandler
+    )
+    path = (
+        explorer.root
+        if start is None
+        else explorer.address(path_in(explorer.model, start), start.property or "")
+    )
+    return server, f"http://127.0.0.1:{server.server_port}{path}"
+
+
+def parse_query() -> tuple[Execution, str]:
+    """Return the execution and the selected property in the request's URL. Raises ValueError."""
+    query = bottle.request.query
+    steps = tuple(int(step) for step in query.run.split(".") if step)
+    return Execution(steps, int(query.get("from") or 0)), query.of
+
+
+def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
+    """Return the WSGI application, with routes to show a state, search, and download a trace."""
+    app = bottle.Bottle()
+
+    @app.hook("after_request")  # type: ignore[untyped-decorator]
+    def add_security_headers() -> None:
+        bottle.response.headers.update(HEADERS)
+
+    def respond(render: Callable[[Execution, str], object]) -> object:
+        host, _, _ = bottle.request.get_header("Host", "").partition(":")
+        if host not in ("127.0.0.1", "localhost"):
+            bottle.abort(403, "Open this page through 127.0.0.1 or localhost.")
+        try:
+            return explorer.respond(render, *parse_query())
+        except (ValueError, RoamcheckError, CallTimeout) as error:
+            return bottle.HTTPError(
+                404, f"This URL does not describe an execution of the model: {error}"
+            )
+
+    @app.get(f"/{token}/")  # type: ignore[untyped-decorator]
+    def state() -> object:
+        return respond(explorer.page)
+
+    @app.get(f"/{token}/trace")  # type: ignore[untyped-decorator]
+    def trace() -> object:
+        name = f"{explorer.system.name}.explored.jsonl"
+        bottle.response.content_type = "application/jsonl"
+        bottle.response.set_header("Content-Disposition", f'attachment; filename="{name}"')
+        return respond(lambda path, selected: explorer.trace(path, selected).dumps())
+
+    @app.get(f"/{token}/find")  # type: ignore[untyped-decorator]
+    def find() -> object:
+        where = bottle.request.query.where
+
+        def search(path: Execution, selected: str) -> object:
+            try:
+                result = explorer.find(path, where)
+            except ConditionError as error:
+                return explorer.page(path, selected, str(error))
+            if isinstance(result, str):
+                return explorer.page(path, selected, result)
+            return bottle.HTTPResponse(
+                status=303, headers=HEADERS, Location=explorer.address(result, selected)
+            )
+
+        return respond(search)
+
+    return app

@@ -1,0 +1,172 @@
+"""The protocol-independent data that a trace page shows."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import accumulate
+
+from roamcheck.checker.explorer.outlook import Lookahead
+from roamcheck.checker.traces.fates import TrackedMessage, consume_message
+from roamcheck.checker.traces.links import ConnectionEnd, LinkSlots
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.model.interface import Model, Property, PropertyKind, State
+
+MAX_LANES = 9  # lifelines that fit on a page
+Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """One row of the chart: a step, or the initial state."""
+
+    headline: str  # "b1 receives PUB e1 from p1"
+    brief: str  # the headline without what the arrow already shows
+    actor: str | None = None
+    is_local: bool = False  # the step consumes no message
+    link: tuple[str, str] | None = None  # the link that the step takes down or brings up
+    changes: tuple[str, ...] = ()
+    code_keys: tuple[str, ...] = ()  # the executed pseudocode lines, as keys of `TraceView.code`
+    code_summary: str = ""  # their line numbers
+    badge: str = ""  # on the actor's lifeline, or centred without one; by default from `brief`
+    is_link_up: bool = False
+    link_label: str = ""  # by default "link up" or "link down"
+    steps: int = 1  # consecutive ticks share a row
+    time: str = ""  # elapsed after the step, in timed mode
+    is_tick: bool = False
+
+
+INITIAL_ROW = Row("Initial state", "Initial state", steps=0)
+
+
+@dataclass(frozen=True, slots=True)
+class Arrow:
+    """A message with its labels."""
+
+    message: TrackedMessage
+    labels: tuple[str, ...]  # alternatives for the chart, longest first
+    full: str
+    fields: Table
+    is_highlighted: bool = False  # it carries the subject of the violation
+
+
+@dataclass(frozen=True, slots=True)
+class Topology:
+    """The links, client locations and routes in one state."""
+
+    links: tuple[tuple[str, str], ...]
+    follows: Mapping[str, str | None] = field(default_factory=dict)  # broker → parent
+    attachments: Mapping[str, str | None] = field(default_factory=dict)  # client → broker
+    # broker → subscriber → next hops
+    hops: Mapping[str, Mapping[str, list[str]]] = field(default_factory=dict)
+    crashed: tuple[str, ...] = ()
+    half_open: tuple[tuple[str, str], ...] = ()  # see `half_open_ends`
+    blocked: tuple[tuple[str, str], ...] = ()  # the directions that a partition blocks
+    connections: tuple[ConnectionEnd, ...] = ()  # over tcp
+
+
+@dataclass(frozen=True, slots=True)
+class TraceView:
+    """A trace prepared for drawing. Index 0 of rows, topologies and tables is the initial state.
+
+    Positions, also those in the arrows' messages, count rows rather than steps.
+    """
+
+    title: str  # child-above-parent · mft-pubsub · delivered
+    sentence: str  # the page's headline
+    detail: str
+    setting: str
+    end: str
+    rows: tuple[Row, ...]
+    arrows: tuple[Arrow, ...]
+    kinds: Mapping[str, str]  # by node: broker, subscriber, publisher or node
+    order: tuple[str, ...]  # the nodes in the topology diagram
+    lanes: tuple[str, ...]  # the nodes that have a lifeline
+    topologies: tuple[Topology, ...]
+    tables: tuple[Mapping[str, Table], ...]  # by node
+    is_failure: bool = False
+    loop: int | None = None  # the steps after this one repeat
+    point_of_no_return: int | None = None
+    missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets
+    subject: str = ""  # the event that the violation concerns
+    selected_subscriber: str | None = None  # the subscriber whose next hops are shown
+    subscribers: tuple[str, ...] = ()
+    code: Mapping[str, str] = field(default_factory=dict)  # "TR19 Alg. 6.13": its text
+    next_rows: tuple[Row, ...] = ()  # steps that may come next
+
+    @property
+    def last(self) -> int:
+        """The index of the last row."""
+        return len(self.rows) - 1
+
+    @property
+    def step_numbers(self) -> list[int]:
+        """The number of each row's last step."""
+        return [*accumulate(row.steps for row in self.rows)]
+
+
+def active_nodes(arrows: Sequence[Arrow], rows: Sequence[Row], named: set[str]) -> set[str]:
+    """Return the nodes that send, receive or act, plus those in `named`."""
+    ends = {end for arrow in arrows for end in (arrow.message.sender, arrow.message.receiver)}
+    link_ends = {end for row in rows for end in row.link or ()}
+    return ends | link_ends | {row.actor for row in rows if row.actor is not None} | named
+
+
+def choose_lanes(names: tuple[str, ...], active: set[str], is_interactive: bool) -> tuple[str, ...]:
+    """Return the nodes that get a lifeline. The explorer shows all, so that none moves later."""
+    if is_interactive and len(names) <= MAX_LANES:
+        return names
+    return tuple(name for name in names if name in active) or names[:MAX_LANES]
+
+
+def truncate(text: str, limit: int) -> str:
+    """Shorten text to at most `limit` characters, ending in an ellipsis."""
+    return text if len(text) <= limit else f"{text[: limit - 1]}…"
+
+
+def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    """Return each (node, peer) whose link is down although the node has not yet detected it."""
+    slots = zip(model.layout.slots, state, strict=True)
+    flags = {spec.name for spec, value in slots if value is True}
+    # Networks and scenarios name these slots differently.
+    return tuple(
+        (u, v) for u in nodes for v in nodes if flags & {f"fallen {u}→{v}", f"fallen {u}–{v}"}
+    )
+
+
+def extend_to_next_steps(messages: Sequence[TrackedMessage], steps: Sequence[TraceStep]) -> None:
+    """End each message in flight at the first of the explorer's next steps that consumes it."""
+    for step in steps:
+        pending = [message for message in messages if message.ended_at is None]
+        consume_message(LinkSlots.of(step.model), step, pending)
+
+
+def property_of(trace: Trace) -> Property | None:
+    """Return the trace's property; None for a plain execution or an exception."""
+    return next((prop for prop in trace.model.properties if prop.name == trace.property), None)
+
+
+def point_of_no_return(trace: Trace) -> int | None:
+    """Return the first step after which the violation is unavoidable, if it is known."""
+    prop = property_of(trace)
+    return None if prop is None else Lookahead(trace.model, prop).point_of_no_return(trace.vectors)
+
+
+def end_caption(trace: Trace) -> str:
+    """Return the caption below the last step, which says why the trace ends there."""
+    if trace.violation is None:
+        return "End of the trace"
+    if trace.loop_start is not None:
+        return f"↻ Repeats forever from step {trace.loop_start + 1}."
+    if (prop := property_of(trace)) is None:
+        return "✗ A handler raises an exception."
+    match prop.kind:
+        case PropertyKind.REACHABILITY:
+            return "✓ The goal is reached."
+        case PropertyKind.EVERY_STATE:
+            return "✗ The invariant is violated in this state."
+        case PropertyKind.QUIESCENT:  # moves may remain
+            return "✗ Violated in this quiescent state."
+        case PropertyKind.RECURRENT | PropertyKind.STABILIZATION:
+            return "↻ This can recur forever."
+    return "✗ The execution can end here."

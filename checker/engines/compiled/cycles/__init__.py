@@ -1,0 +1,1 @@
+"""What is decided once the graph is known: quiescence, termination and liveness."""

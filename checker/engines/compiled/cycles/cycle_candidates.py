@@ -1,0 +1,219 @@
+"""Rule out edges that cannot lie on a cycle, using only the memo tables.
+
+Around a cycle, every slot returns to its old value. A reaction can therefore be on a cycle only if
+each of its changes stays within one SCC of that slot's value graph. Reactions that fail this test
+are removed until a fixed point is reached. Usually none remains, which proves the state graph
+acyclic. Otherwise only the edges of the remaining reactions need to be searched.
+"""
+
+# mypy: disable-error-code="assignment,no-any-return,return-value"
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.arrays import I64, U8, U16, U32, Integers, Mask
+from roamcheck.checker.engines.compiled.kernels.expand import APPENDS, CHANGES, TAKES
+from roamcheck.checker.engines.compiled.kernels.graph import write_selected_edges
+from roamcheck.checker.engines.compiled.kernels.visited import UNKNOWN_REACTION
+from roamcheck.checker.engines.compiled.state_graph import StateGraph
+from roamcheck.checker.engines.compiled.tables.model_tables import Tables
+
+from . import scc
+
+MAX_EDGES = 1 << 22  # with more candidate edges, the whole graph is trimmed instead
+VALUE_BITS = 32  # in a lookup key
+VALUE_MASK = (1 << VALUE_BITS) - 1
+
+
+class SlotChanges(NamedTuple):
+    """The slot changes of some reactions (`owner`), each with its possible value transitions."""
+
+    owner: I64  # [change]
+    change: I64  # [transition]
+    source: I64  # [transition] the value before
+    target: I64  # [transition] the value after
+
+
+class ReactionEdges(NamedTuple):
+    """Edges sorted by source, each labelled with its reaction or UNKNOWN_REACTION."""
+
+    source: U32
+    target: U32
+    reaction: U16
+
+
+def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
+    """Return a mask of the step effects (*owners* of `changes`) that may lie on a cycle.
+
+    This is the largest set in which every change to a variable can be undone by effects of the set.
+    `owners` and `values` count the effects and the interned values.
+    """
+    owner, (change, source, target), reversible, remaining = (
+        changes.owner,
+        changes[1:],
+        np.ones(owners, bool),
+        -1,
+    )
+    order = np.argsort(source, kind="stable")  # `components` needs sorted sources
+    change, source, target = change[order], source[order], target[order]
+    while remaining != (remaining := int(np.count_nonzero(reversible))):
+        active = reversible[owner[change]]
+        component = scc.components(source[active], target[active], values)
+        is_undone = np.zeros(len(owner), bool)
+        is_undone[change[active][component[source[active]] == component[target[active]]]] = True
+        reversible[owner[~is_undone]] = False
+    return reversible
+
+
+def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
+    """Return the (old, new) value pairs that the memoized effects of the relevant steps can
+    cause.
+    """
+    owner: list[int] = []
+    written: list[tuple[int, int, int]] = []  # change, old value, new value
+    # change, trie node that maps old values to new ones
+    looked_up: list[tuple[int, int]] = []
+    taken: list[tuple[int, int]] = []  # change, received message
+    both: list[tuple[int, int, int]] = []  # change, received message, trie node
+    for reaction, (step, message, old) in tables.operands.items():
+        if not is_relevant[step]:
+            continue
+        columns = tables.reactions[reaction]
+        channel = columns[TAKES]
+        for slot, number in tables.change.items[columns[CHANGES] : columns[CHANGES + 1]]:
+            written.append((len(owner), old[slot], number))
+            owner.append(reaction)
+            channel = -1 if slot == channel else channel
+        for slot, node in tables.appended.items[columns[APPENDS] : columns[APPENDS + 1]]:
+            if slot == channel:
+                both.append((len(owner), message, node))
+                channel = -1
+            else:
+                looked_up.append((len(owner), node))
+            owner.append(reaction)
+        if channel >= 0:
+            taken.append((len(owner), message))
+            owner.append(reaction)
+    entries, head, tail = (
+        tables.lookup.entries,
+        tables.head.array[: len(tables.values)],
+        tables.tail.array,
+    )
+    keys = np.fromiter(entries, np.int64, len(entries))
+    order, by_head = np.argsort(keys), np.argsort(head, kind="stable")
+    keys, leads_to = keys[order], np.fromiter(entries.values(), np.int64, len(entries))[order]
+    heads, transitions = head[by_head], [np.array(written, np.int64).reshape(-1, 3).T]
+    change, nodes = np.array(looked_up, np.int64).reshape(-1, 2).T
+    match, index = indices_in_ranges(keys, nodes << VALUE_BITS, nodes + 1 << VALUE_BITS)
+    transitions.append(np.array([change[match], keys[index] & VALUE_MASK, leads_to[index]]))
+    change, messages = np.array(taken, np.int64).reshape(-1, 2).T
+    match, index = indices_in_ranges(heads, messages, messages + 1)
+    transitions.append(np.array([change[match], by_head[index], tail[by_head[index]]]))
+    for number, message, node in both:
+        transitions += [
+            np.array([[number], [value], [entries.get(node << VALUE_BITS | int(tail[value]), -1)]])
+            for value in by_head[slice(*np.searchsorted(heads, [message, message + 1]))].tolist()
+        ]
+    change, source, target = np.concatenate(transitions, axis=1)
+    return SlotChanges(
+        np.array(owner, np.int64), change[target >= 0], source[target >= 0], target[target >= 0]
+    )
+
+
+def indices_in_ranges(
+    ordered: Integers, lower: Integers, upper: Integers
+) -> tuple[Integers, Integers]:
+    """Return all pairs (i, j) with lower[i] <= ordered[j] < upper[i], as two arrays."""
+    lo = np.searchsorted(ordered, lower)
+    counts = np.searchsorted(ordered, upper) - lo
+    return np.repeat(np.arange(len(lo)), counts), np.arange(counts.sum()) + np.repeat(
+        lo - np.cumsum(counts) + counts, counts
+    )
+
+
+def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
+    """Return the states on cycles of the subgraph induced by `alive`, which is overwritten."""
+    edges = candidate_edges(search)
+    if edges is None:
+        return scc.on_cycles(search.graph(), alive)
+    source, target = search.extra_edges()
+    return scc.on_cycles_of_edges(
+        np.concatenate([edges.source, source]), np.concatenate([edges.target, target]), alive
+    )
+
+
+def candidate_edges(search: StateGraph) -> ReactionEdges | None:
+    """Return the edges that may lie on a cycle, excluding those added by the cycle proviso.
+
+    Returns None if the edges' memoized effects (reactions) are unknown, as after resuming, or if
+    more than MAX_EDGES edges remain.
+    """
+    if not search.has_edge_reactions:
+        return None
+    tables = search.tables
+    table_size = len(tables.reactions.items), tables.entry_count
+    if search.reversible_cache is None or search.reversible_cache[0] != table_size:
+        search.reversible_cache = table_size, reversible_reactions(search)
+    reversible = search.reversible_cache[1]
+    wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
+    wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
+    wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
+    selected = [
+        ReactionEdges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))
+    ]
+    blocks = iter(search.extents() if wanted.any() else ())
+    while group := [
+        extent for _, extent in zip(range(search.threads.max_tasks), blocks, strict=False)
+    ]:
+        selected += search.starmap(
+            select_edges,
+            [
+                (
+                    first,
+                    search.degree.read(first, last),
+                    search.edges.read(lo, hi),
+                    search.edge_reactions.read(lo, hi),
+                    wanted,
+                )
+                for first, last, lo, hi in group
+            ],
+        )
+        if sum(len(edges.source) for edges in selected) > MAX_EDGES:
+            return None
+    return ReactionEdges(*(np.concatenate(column) for column in zip(*selected, strict=True)))
+
+
+def reversible_reactions(search: StateGraph) -> Mask:
+    """Return a mask of the memoized step effects (reactions) that may lie on a cycle."""
+    tables = search.tables
+    is_relevant = (
+        np.ones(len(search.model.steps), bool)
+        if search.reduction is not None
+        else tables.is_protocol.array > 0
+    )
+    reversible = reversible_owners(
+        slot_changes(tables, is_relevant), len(tables.reactions.items), len(tables.values)
+    )
+    is_irrelevant = np.ones(len(reversible), bool)
+    is_irrelevant[
+        [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
+    ] = False
+    reversible[is_irrelevant] = False
+    return reversible
+
+
+def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> ReactionEdges:
+    """Return the edges whose memoized effect (`reaction`) is marked in `wanted`.
+
+    `degree` and `edges` are the adjacency lists of consecutive states, from state `first` on.
+    """
+    source, target, labels = (
+        np.empty(len(edges), np.uint32),
+        np.empty(len(edges), np.uint32),
+        np.empty(len(edges), np.uint16),
+    )
+    count = write_selected_edges(first, degree, edges, reaction, wanted, source, target, labels)
+    return ReactionEdges(source[:count].copy(), target[:count].copy(), labels[:count].copy())

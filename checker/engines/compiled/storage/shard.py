@@ -1,0 +1,115 @@
+"""The memory of one shard of the visited set: allocation, growth and spilling to disk."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import BinaryIO
+
+import numpy as np
+from numpy.typing import NDArray
+
+from roamcheck.checker.engines.compiled.kernels.arrays import U32
+from roamcheck.checker.engines.compiled.kernels.visited import ShardAddresses, rehash_shard
+
+from .store import anonymous_file, read, write
+
+MAX_LOAD_FACTOR = 0.75
+# A shard doubles up to DOUBLING_LIMIT entries, and grows by half after that.
+INITIAL_SHARD_CAPACITY, DOUBLING_LIMIT = 1 << 9, 1 << 17
+
+
+class Shard:
+    """One shard of the visited set: an open-addressing table from fingerprints to state ids."""
+
+    def __init__(self, width: int, folder: Path | None = None) -> None:
+        self.folder, self.width, self.count, self.capacity, self.is_spilled = (
+            folder,
+            width,
+            0,
+            INITIAL_SHARD_CAPACITY,
+            False,
+        )
+        self.data = self._allocate()
+        self.file: BinaryIO | None = None
+        # Table positions, and the state ids to write there.
+        self._deferred_ids: list[tuple[U32, U32]] = []
+        self._is_dirty = False
+
+    def _allocate(self) -> NDArray[np.uint8]:
+        """Allocate one cache-aligned buffer for the fingerprint words and the state ids."""
+        data = np.zeros(self.size + 64, np.uint8)
+        padding = -data.ctypes.data % 64
+        self.address = data.ctypes.data + padding
+        data = data[padding:][: len(data) - 64]
+        data[8 * self.width * self.capacity :] = 0xFF  # UNKNOWN
+        return data
+
+    @property
+    def ids(self) -> NDArray[np.uint32]:
+        """The state id of each entry."""
+        return self.data[8 * self.width * self.capacity :].view(np.uint32)
+
+    @property
+    def bytes(self) -> int:
+        """The bytes in memory now: 0 while spilled."""
+        return int(self.data.nbytes)
+
+    @property
+    def size(self) -> int:
+        """The bytes needed when loaded."""
+        return self.capacity * (8 * self.width + 4)
+
+    @property
+    def vacancies(self) -> int:
+        """The number of entries that can be added before the shard must grow."""
+        return int(MAX_LOAD_FACTOR * self.capacity) - self.count
+
+    def grow(self) -> None:
+        """Rehash into a larger table."""
+        before, old_data, capacity = shard_addresses([self]), self.data, self.capacity
+        self.capacity = capacity * 2 if capacity < DOUBLING_LIMIT else capacity * 3 // 16 * 8
+        try:
+            # Count entries per bucket: a vector load right after a store to it is slow.
+            filled = np.zeros(self.capacity >> 3, np.uint8)
+            self.data = self._allocate()
+        except MemoryError:
+            self.capacity = capacity
+            raise
+        rehash_shard(before, shard_addresses([self]), 0, self.width, filled)
+        del old_data  # kept alive until here, because the kernel read it by address
+
+    def spill(self, changed: bool = True) -> None:
+        """Free the memory, first writing the shard if its file is stale. Raises StoreError."""
+        if self.file is None:
+            self.file, changed = anonymous_file(self.folder), True
+        if changed or self._is_dirty:
+            write(self.file, 0, self.data)
+        self.data, self._is_dirty, self.is_spilled = self.data[:0].copy(), False, True
+
+    def fetch(self) -> None:
+        """Load the shard and apply the deferred ids. Raises StoreError."""
+        assert self.file is not None
+        self.data = read(self.file, 0, self._allocate())
+        self.is_spilled, self._is_dirty = False, bool(self._deferred_ids)
+        for positions, ids in self._deferred_ids:
+            self.ids[positions] = ids
+        self._deferred_ids = []
+
+    def defer_ids(self, positions: U32, ids: U32) -> None:
+        """Record final state ids, to be written when this spilled shard is next loaded."""
+        if len(positions):
+            self._deferred_ids.append((positions, ids))
+
+
+def shard_addresses(shards: list[Shard]) -> ShardAddresses:
+    """Return the shards' addresses, valid until one of them grows, spills or is loaded."""
+    keys = np.array([shard.address for shard in shards], np.uint64)
+    capacity = np.array([0 if shard.is_spilled else shard.capacity for shard in shards], np.int64)
+    high_keys = keys + 8 * capacity.astype(np.uint64)
+    return ShardAddresses(
+        keys,
+        high_keys,
+        keys
+        + np.array([8 * shard.width for shard in shards], np.uint64) * capacity.astype(np.uint64),
+        capacity,
+    )

@@ -1,0 +1,270 @@
+"""Memo tables of the safety predicates, for the kernels in `kernels/predicates.py`.
+
+A *check* is a path through the lookup trie, with one value id per slot that it reads. Values that
+no multi-slot check can tell apart share their trie nodes and their bit in `LookupTrie.holds`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from threading import Lock
+from typing import NamedTuple
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.expand import HOLDS_BITS
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.model.interface import Model, Predicate, Projection, PropertyKind, Slot, Value
+from roamcheck.nodes.violation import Violation
+
+from .column import Column
+from .lookup import LookupTrie
+
+SlotSet = frozenset[Slot]
+BUDGET_SPENT = Violation("the budget is spent")  # lets the budget be memoized like a predicate
+
+
+class CheckGroup(NamedTuple):
+    """A check, or a bundle of checks on the same slots, that is memoized as one lookup."""
+
+    slots: tuple[Slot, ...]
+    predicates: list[Predicate]
+    node: int
+    # For two slots, the root of a trie that takes them in reverse order; otherwise -1.
+    reversed_node: int
+
+
+class CheckTables:
+    """The checks of one model. `add_value` must be called for each value id in turn."""
+
+    def __init__(self, model: Model, values: list[Value], lookup: LookupTrie, lock: Lock) -> None:
+        self.values, self.lookup, self._lock = values, lookup, lock
+        self.table, self.triggered = Column(np.int32, 6), Column(np.int32, 5)
+        self.slots, self.members = Column(np.uint32), Column(np.int32)
+        self.may_violate, self.index_in_slot = Column(np.uint8), Column(np.int32)  # by value
+        self.predicates: list[Predicate] = []  # by check
+        self.by_kind: dict[PropertyKind, list[int]] = {kind: [] for kind in PropertyKind}
+        # Predicates that may read any slot bypass the kernels: (check, property, predicate).
+        self.lazy: list[tuple[int, int, Predicate]] = []
+        self._memos = PredicateMemos(values)
+        self._groups: list[CheckGroup] = []  # by check, followed by the bundles
+        # By set of changed slots: the slots that lookups can start with, the multi-slot checks and
+        # the single-slot checks.
+        self._checks_by_slots: dict[
+            SlotSet,
+            tuple[
+                list[Slot],
+                list[tuple[int, tuple[Slot, ...]]],
+                list[tuple[int, ...]],
+            ],
+        ] = {}
+        self._trigger_ranges: dict[
+            tuple[SlotSet, tuple[int | None, ...]], tuple[int, int, int]
+        ] = {}
+        self._invariants_by_slot: dict[Slot, list[int]] = {}
+        self._single: list[list[Predicate]] = [[] for _ in model.layout.slots]  # on one slot
+        self._constant: list[int] = []  # invariants that read no slot
+        self._add_properties(model)
+        self.budget_check = self._add_check(
+            -1,
+            Predicate(model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None),
+        )
+        self._index_invariants()
+        self._projections = common_projections(self.predicates)
+        # By slot and projected key: the index of that class of values, and its first value.
+        self._classes: list[dict[Hashable, tuple[int, int]]] = [{} for _ in model.layout.slots]
+        self._aliases: dict[int, int] = {}  # maps the later values of a class to its first
+
+    def _add_properties(self, model: Model) -> None:
+        for index, prop in enumerate(model.properties):
+            for predicate in prop.predicates:
+                check = self._add_check(index, predicate)
+                if predicate.reads_lazily:
+                    self.lazy.append((check, index, predicate))
+                else:
+                    self.by_kind[prop.kind].append(check)
+
+    def _index_invariants(self) -> None:
+        """List the invariants by slot, and bundle those that read the same slots."""
+        by_reads: dict[tuple[Slot, ...], list[int]] = {}
+        for check in self.by_kind[PropertyKind.EVERY_STATE]:
+            reads = self.predicates[check].reads
+            if not reads:
+                self._constant.append(check)
+            elif len(reads) == 1:
+                self._single[reads[0]].append(self.predicates[check])
+                self._invariants_by_slot.setdefault(reads[0], []).append(check)
+            else:
+                by_reads.setdefault(reads, []).append(check)
+        for reads, checks in by_reads.items():
+            check = checks[0] if len(checks) == 1 else self._add_bundle(checks)
+            for slot in reads:
+                self._invariants_by_slot.setdefault(slot, []).append(check)
+
+    def _add_check(self, prop: int, predicate: Predicate) -> int:
+        """Register a predicate of the property with this index, and return its check id."""
+        node = self.lookup.new_node() if predicate.reads else int(predicate.fails(()))
+        self.predicates.append(predicate)
+        return self._add_group(node, prop, [predicate], (0, 0))
+
+    def _add_bundle(self, checks: list[int]) -> int:
+        """Register one check that fails if any of `checks`, which read the same slots, fails."""
+        predicates = [self.predicates[check] for check in checks]
+        return self._add_group(self.lookup.new_node(), -1, predicates, self.members.extend(checks))
+
+    def _add_group(
+        self, node: int, prop: int, predicates: list[Predicate], members: tuple[int, int]
+    ) -> int:
+        slots, reversed_node = predicates[0].reads, -1
+        lo, hi = self.slots.extend(slots)
+        if len(slots) == 2:
+            self.slots.append(slots[0])  # for the lookup in reverse order
+            reversed_node = self.lookup.new_node()
+        self._groups.append(CheckGroup(slots, predicates, node, reversed_node))
+        return self.table.append((node, lo, hi, prop, *members))
+
+    def add_value(self, slot: Slot, value_id: int) -> None:
+        """Fill in the columns of a newly interned value."""
+        value, classes = self.values[value_id], self._classes[slot]
+        projections = self._projections.get(slot)
+        key = tuple([project(value) for project in projections]) if projections else value_id
+        index, first = classes.setdefault(key, (len(classes), value_id))
+        if first != value_id:
+            self._aliases[value_id] = first
+        self.index_in_slot.append(index)
+        self.may_violate.append(self._may_violate(slot, value))
+
+    def _may_violate(self, slot: Slot, value: Value) -> bool:
+        """Return whether a single-slot invariant is false or raises for `value`."""
+        try:
+            return any(predicate.fails((value,)) for predicate in self._single[slot])
+        # The value may never occur in a state. If it does, the check runs again and raises.
+        except Exception:
+            return True
+
+    def trigger(self, touched: set[Slot], new_ids: dict[Slot, int]) -> tuple[int, int, int]:
+        """Store the invariants to recheck after a step changes the state variables `touched`.
+
+        Returns (start, middle, end) in `triggered_checks`; those from `middle` on read only one
+        variable. `new_ids` holds the new value ids that are known in advance.
+        """
+        slots = frozenset(touched)
+        if slots not in self._checks_by_slots:
+            affected = sorted(
+                set().union(*(self._invariants_by_slot.get(slot, ()) for slot in slots))
+            )
+            several = [
+                (check, self._groups[check].slots)
+                for check in affected
+                if len(self._groups[check].slots) != 1
+            ]
+            leading_slots = sorted(
+                {slot for _, reads in several for slot in reads[: 2 if len(reads) == 2 else 1]}
+            )
+            single = [
+                (check, *self.table[check][:3], self._groups[check].slots[0])
+                for check in affected
+                if len(self._groups[check].slots) == 1
+            ]
+            self._checks_by_slots[slots] = leading_slots, several, single
+        leading_slots, several, single = self._checks_by_slots[slots]
+        key = (
+            slots,
+            tuple([self._aliases.get(v := new_ids.get(slot, -1), v) for slot in leading_slots]),
+        )
+        if key not in self._trigger_ranges:
+            first, middle = self.triggered.extend(
+                [self._specialize_check(check, reads, slots, new_ids) for check, reads in several]
+            )
+            self._trigger_ranges[key] = first, middle, self.triggered.extend(single)[1]
+        return self._trigger_ranges[key]
+
+    def _specialize_check(
+        self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
+    ) -> tuple[int, int, int, int, int]:
+        """Precompute the start of an invariant's trie lookup from the values that a step writes.
+
+        Returns (check, trie node, start and end of the variables left to look up, the other
+        variable of a half-known pair or -1). If no value is known and only one of two variables is
+        touched, the other is looked up first, because adjacent states often share it.
+        """
+        node, lo, hi, *_ = self.table[check]
+        if reads[0] in new_ids:
+            return (
+                check,
+                self._walk(node, [new_ids[reads[0]]]),
+                lo + 1,
+                hi,
+                reads[1] if len(reads) == 2 else -1,
+            )
+        if len(reads) == 2 and reads[1] in new_ids:
+            return (
+                check,
+                self._walk(self._groups[check].reversed_node, [new_ids[reads[1]]]),
+                hi,
+                hi + 1,
+                reads[0],
+            )
+        if len(reads) == 2 and reads[1] not in touched:
+            return check, self._groups[check].reversed_node, lo + 1, hi + 1, -1
+        return check, node, lo, hi, -1
+
+    def trigger_all(self) -> tuple[int, int, int]:
+        """Like `trigger`, for an initial state, in which every invariant is checked."""
+        first, middle, last = self.trigger(set(range(len(self._single))), {})
+        # Copy the range: a step that changes every slot shares it.
+        constant = [(check, *self.table[check][:3], -1) for check in self._constant]
+        start, end = self.triggered.extend(constant + self.triggered.items[first:last])
+        return start, end - (last - middle), end
+
+    def memoize(self, row: Sequence[int], check: int) -> None:
+        """Memoize whether state `row` fails a check or bundle. Exceptions propagate."""
+        with self._lock:
+            slots, predicates, node, reversed_node = self._groups[check]
+            *path, last = [row[slot] for slot in slots]
+            node = self._walk(node, path)
+            result = self.lookup.get(node, last)
+            if result is None:
+                result = int(self._fails(predicates, row))
+                # A single-slot check may tell apart the values that share a bit.
+                self._store(node, last, result, bool(path) or slots[0] not in self._projections)
+            if reversed_node >= 0:
+                self._store(self._walk(reversed_node, (last,)), path[0], result, True)
+
+    def _fails(self, predicates: list[Predicate], row: Sequence[int]) -> bool:
+        values = tuple([self.values[row[slot]] for slot in predicates[0].reads])
+        for p in predicates:
+            if p.fails(values) if p.projections is None else self._memos[p].fails(row):
+                return True
+        return False
+
+    def _walk(self, node: int, path: Sequence[int]) -> int:
+        """Like `LookupTrie.walk`, but all values of one class lead to the same node."""
+        lookup = self.lookup
+        if not self._aliases:
+            return lookup.walk(node, path)
+        for value in path:
+            child = lookup.get(node, value)
+            if child is None:
+                child = lookup.walk(node, (self._aliases.get(value, value),))
+                if value in self._aliases:
+                    lookup.put(node, value, child)
+            node = child
+        return node
+
+    def _store(self, node: int, value: int, result: int, covers_class: bool) -> None:
+        """Store a result in the trie and, if it holds for the value's class, in the bit mask."""
+        if self.lookup.get(node, value) is None:
+            self.lookup.put(node, value, result)
+        if covers_class and not result and (bit := self.index_in_slot.items[value]) < HOLDS_BITS:
+            self.lookup.holds[node] |= 1 << bit
+
+
+def common_projections(predicates: list[Predicate]) -> dict[Slot, list[Projection]]:
+    """Return the multi-slot checks' projections, for each slot that none reads as a whole."""
+    by_slot: dict[Slot, set[Projection | None]] = {}
+    for predicate in predicates:
+        if len(predicate.reads) > 1 and not predicate.reads_lazily:
+            for slot, projection in predicate.observed.items():
+                by_slot.setdefault(slot, set()).add(projection)
+    return {slot: [*filter(None, used)] for slot, used in by_slot.items() if None not in used}

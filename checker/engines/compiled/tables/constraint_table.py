@@ -1,0 +1,48 @@
+"""Memoize, by reaction, whether a step leaves the state constraint."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
+from roamcheck.checker.engines.compiled.predicates import BatchPredicates
+from roamcheck.model.interface import Predicate, Slot
+
+from .column import Column
+
+# Where a reaction leads from a state inside the constraint. UNDECIDED: the values that it writes
+# decide that, but it has not fired yet. VARIES: it depends on the rest of the state.
+INSIDE, OUTSIDE, UNDECIDED, VARIES = range(4)
+
+
+class ConstraintTable:
+    """A model's state constraints, and the outcome of each reaction."""
+
+    def __init__(self, constraints: Sequence[Predicate], batch: BatchPredicates) -> None:
+        self.constraints, self.batch = constraints, batch
+        self.outcomes = Column(np.uint8)
+        self._read_with: dict[Slot, set[Slot]] = {}  # by slot: all that its constraints read
+        for constraint in constraints:
+            for slot in constraint.observed:
+                self._read_with.setdefault(slot, set()).update(constraint.observed)
+
+    def add_reaction(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
+        """Register the next reaction. It sets the `overwritten` slots to fixed values."""
+        needed = {read for slot in touched for read in self._read_with.get(slot, ())}
+        self.outcomes.append(
+            INSIDE if not needed else UNDECIDED if needed.issubset(overwritten) else VARIES
+        )
+
+    def outside(self, rows: StateVectors) -> Mask:
+        """Return which states violate a constraint. Each is evaluated where earlier ones hold."""
+        outside = np.zeros(len(rows), bool)
+        for constraint in self.constraints:
+            outside |= self.batch.failing(constraint, rows, ~outside)
+        return outside
+
+    def decide(self, reactions: Integers, successors: StateVectors) -> None:
+        """Record the outcomes of UNDECIDED reactions, given one successor of each."""
+        for reaction, leaves in zip(reactions.tolist(), self.outside(successors), strict=True):
+            self.outcomes[reaction] = OUTSIDE if leaves else INSIDE

@@ -1,0 +1,100 @@
+"""A trie of memoized results, stored as a dict for Python and a hash table for the kernels."""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Sequence
+from itertools import chain
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.expand import TableArrays, store_entries
+
+from .column import INITIAL_CAPACITY, Column
+
+
+class LookupView:
+    """A kernel-side copy of the trie.
+
+    Expansion and commit run concurrently, so each has a copy that is updated only between its own
+    kernel calls.
+    """
+
+    def __init__(self) -> None:
+        self.table = np.zeros((INITIAL_CAPACITY, 2), np.int64)
+        self.shift = np.uint64(64 - (INITIAL_CAPACITY.bit_length() - 1))
+        self.synced = 0  # how much of the trie's pending list has been copied
+        self.size: tuple[int, ...] = ()
+        self.arrays: TableArrays | None = None  # cached while the tables have this `size`
+
+    def update(self, entries: array[int], total: int) -> None:
+        """Insert the unseen (key, result) pairs of `entries`, resizing for `total` entries."""
+        capacity = len(self.table)
+        while 2 * total >= capacity:
+            capacity *= 2
+        if capacity > len(self.table):
+            table = np.zeros((capacity, 2), np.int64)
+            self.shift = np.uint64(64 - (capacity.bit_length() - 1))
+            store_entries(self.table, table, self.shift)
+            self.table = table
+        store_entries(
+            np.frombuffer(entries, np.int64)[self.synced :].reshape(-1, 2), self.table, self.shift
+        )
+        self.synced = len(entries)
+
+
+class LookupTrie:
+    """Maps (node, value id) to a child node or, at the end of a path, to a result."""
+
+    def __init__(self, views: int) -> None:
+        self.entries: dict[int, int] = {}  # keyed by node << 32 | value
+        self.views = [LookupView() for _ in range(views)]
+        self.holds = Column(np.uint64)  # by node
+        self.holds.append(0)
+        self._new = array("q")  # flat (key, result) pairs that some view still lacks
+
+    def new_node(self) -> int:
+        """Allocate a trie node and return its id."""
+        return self.holds.append(0)
+
+    def get(self, node: int, value: int) -> int | None:
+        """Return the entry for `value` at `node`, or None."""
+        return self.entries.get(node << 32 | value)
+
+    def put(self, node: int, value: int, result: int) -> int:
+        """Store `result` for `value` at `node`, and return it."""
+        key = node << 32 | value
+        self.entries[key] = result
+        self._new.append(key)
+        self._new.append(result)
+        return result
+
+    def walk(self, node: int, values: Sequence[int]) -> int:
+        """Follow `values` from `node`, creating missing nodes; return the last node."""
+        entries, new, nodes = self.entries, self._new, self.holds.items
+        for value in values:
+            key = node << 32 | value
+            child = entries.get(key)
+            if child is None:
+                child = entries[key] = len(nodes)
+                nodes.append(0)
+                new.append(key)
+                new.append(child)
+            node = child
+        return node
+
+    def discard(self, result: int) -> None:
+        """Remove all entries with this result. No kernel may be running."""
+        for key in [key for key, stored in self.entries.items() if stored == result]:
+            del self.entries[key]
+        self.views = [LookupView() for _ in self.views]
+        self._new = array("q", chain.from_iterable(self.entries.items()))
+
+    def sync(self, view: LookupView) -> None:
+        """Copy new entries to `view`, a kernel's copy of the trie; unqueue those that all have."""
+        if view.synced < len(self._new):
+            view.update(self._new, len(self.entries))
+            if all(other.synced == len(self._new) for other in self.views):
+                self._new = array("q")
+                for other in self.views:
+                    other.synced = 0

@@ -1,0 +1,132 @@
+"""*Reactions*: the effects of steps, in terms of interned values."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from operator import xor
+from threading import Lock
+from typing import Any
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.expand import APPENDS, FAILED
+from roamcheck.checker.engines.compiled.predicates import BatchPredicates
+from roamcheck.model.effects import Effect, StepGroup
+from roamcheck.model.interface import Model, Slot, SlotItem, Value
+from roamcheck.nodes.values.identity import identity, is_same
+
+from .check_tables import CheckTables
+from .column import Column
+from .constraint_table import ConstraintTable
+from .lookup import LookupTrie
+from .value_table import Row, ValueTable
+
+
+class Causes(dict[int, Exception]):
+    """The first exception by step. A step can also fail on an entry that another one stored."""
+
+    def __missing__(self, step: int) -> Exception:
+        return next(iter(self.values()))
+
+
+class ReactionTable(ValueTable):
+    """The reactions of one model, and the results of their appends and budget costs."""
+
+    def __init__(self, model: Model, wide: bool, views: int) -> None:
+        super().__init__(model, wide)
+        self.lookup, self.causes = LookupTrie(views), Causes()
+        self._unchanged = (0,) * self.width
+        self.reactions, self.delta = Column(np.int32, 8), Column(np.uint64, self.width)
+        self.change, self.appended = Column(np.uint32, 2), Column(np.uint32, 2)
+        self._initial_reaction: int | None = None
+        self.lock = Lock()  # the expanding and committing threads both add entries
+        self.checks = CheckTables(model, self.values, self.lookup, self.lock)
+        self.batch = BatchPredicates(self.values, self.lock)
+        self.constraints = ConstraintTable(model.constraints, self.batch)
+        # Trie nodes that map a slot's old value to its new one: by slot and messages, and by group.
+        self._append_nodes: dict[tuple[Slot, str], int] = {}
+        self._cost_nodes: dict[Hashable, int] = {}
+        # By such a node: the function that computes the new value, and its further arguments.
+        self._updates: dict[int, tuple[Callable[..., Value], tuple[Any, ...]]] = {}
+
+    def _add_value(self, slot: Slot, value: Value) -> int:
+        value_id = super()._add_value(slot, value)
+        self.checks.add_value(slot, value_id)
+        return value_id
+
+    def initial_reaction(self) -> int:
+        """Return the id of a dummy step effect that makes initial states check every invariant."""
+        if self._initial_reaction is not None:
+            return self._initial_reaction
+        self.delta.append(self._unchanged)
+        checks = self.checks.trigger_all()
+        self.constraints.add_reaction((), ())
+        self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, *checks))
+        return self._initial_reaction
+
+    def _add_reaction(
+        self, group: StepGroup, takes: Slot | None, old: dict[Slot, int], effect: Effect
+    ) -> int:
+        """Store an effect on the value ids `old`, and return its reaction id.
+
+        Unchanged values are omitted, except in the input channel, where they undo the receive. An
+        append to a written slot is applied here. Other appends, and the budget cost, are looked up
+        later by the slot's current value.
+        """
+        changed, looked_up = {}, []
+        for slot, value in effect.writes:
+            if slot == takes or not is_same(value, self.values[old[slot]]):
+                changed[slot] = value
+        for slot, messages in effect.sends:
+            if slot in changed:
+                changed[slot] = self.model.layout.slots[slot].append(changed[slot], messages)
+            else:
+                looked_up.append((slot, self._append_node(slot, messages)))
+        if (cost := group.step.cost) is not None:
+            if group.key not in self._cost_nodes:
+                self._cost_nodes[group.key] = self._update_node(cost[1])
+            looked_up.append((cost[0], self._cost_nodes[group.key]))
+        new_ids, delta, keys = {}, self._unchanged, self.key.items
+        for slot, value in changed.items():
+            new_id = new_ids[slot] = self.intern(slot, value)
+            old_id = self.tail[old[slot]] if slot == takes else old[slot]
+            delta = tuple(map(xor, delta, map(xor, keys[old_id], keys[new_id])))
+        touched = {*new_ids, *dict(looked_up), *(() if takes is None else (takes,))}
+        checks = self.checks.trigger(touched, new_ids)
+        changes, appended = self.change.extend([*new_ids.items()]), self.appended.extend(looked_up)
+        self.delta.append(delta)
+        self.constraints.add_reaction(touched, new_ids)
+        return self.reactions.append((-1 if takes is None else takes, *changes, *appended, *checks))
+
+    def _update_node(self, update: Callable[..., Value], *arguments: object) -> int:
+        node = self.lookup.new_node()
+        self._updates[node] = update, arguments
+        return node
+
+    def _append_node(self, slot: Slot, messages: tuple[SlotItem, ...]) -> int:
+        """Return the trie node that maps a channel's contents to those with `messages` appended."""
+        key = slot, identity(messages)
+        if key not in self._append_nodes:
+            append = self.model.layout.slots[slot].append
+            self._append_nodes[key] = self._update_node(append, messages)
+        return self._append_nodes[key]
+
+    def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
+        """Memoize the channels and the budget after a reaction of step `index` in state `row`."""
+        taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
+        for slot, node in self.appended.items[lo:hi]:
+            old_id = row[slot] if slot != taken else self.tail[row[slot]]
+            if self.lookup.get(node, old_id) is None:
+                update, arguments = self._updates[node]
+                try:
+                    new_id = self.intern(slot, update(self.values[old_id], *arguments))
+                except Exception as cause:
+                    new_id = self._failed(index, cause)
+                self.lookup.put(node, old_id, new_id)
+
+    def _failed(self, index: int, cause: Exception) -> int:
+        """Remember the first exception of step `index`, and return the table code FAILED."""
+        if isinstance(cause, MemoryError):  # not an error in the model
+            raise cause
+        self.causes.setdefault(index, cause)
+        return FAILED

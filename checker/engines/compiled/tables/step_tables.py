@@ -1,0 +1,310 @@
+"""The tables from which the kernels find a step's reaction in a state.
+
+A lookup tests the step's budget, selects a *case* (an outcome of an action, with the slots that it
+accesses), and follows the case's trie along the message and the values read. One miss fills in all
+outcomes of the action. Cases do not refer to step indices, so they outlive a growing branch limit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from typing import NamedTuple
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.kernels.expand import (
+    DISABLED,
+    FAILED,
+    IS_FAIR,
+    IS_NODE_STEP,
+    NEEDS_EFFECT,
+    PERMANENTLY_DISABLED,
+    WHOLE_VALUE,
+)
+from roamcheck.model.effects import Effect, StepGroup, step_groups
+from roamcheck.model.interface import Disabled, Footprint, Model, Slot, StepKind, Value
+from roamcheck.nodes.values.identity import identity
+
+from .column import Column
+from .reaction_table import ReactionTable
+from .value_table import Row
+
+GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES = 0, 1, 2  # outcomes of `Step.guards`, as bit flags
+
+
+class CaseGroup(NamedTuple):
+    """The cases of one action and footprint."""
+
+    footprint: Footprint
+    reads: list[tuple[Slot, int]]  # its rows of `TableArrays.read_slots`
+    ids: list[int]  # by outcome
+
+
+class StepTables(ReactionTable):
+    """The memoized steps of one model."""
+
+    def __init__(self, model: Model, wide: bool, views: int) -> None:
+        super().__init__(model, wide, views)
+        # By reaction: the first step that had it, the received message or -1, and the values read.
+        self.operands: dict[int, tuple[int, int, dict[Slot, int]]] = {}
+        self.takes, self.start = Column(np.int32), Column(np.int32)
+        self.read_range, self.read_slots = Column(np.int32, 2), Column(np.uint32, 2)
+        self.cases: list[CaseGroup] = []  # by case
+        self._case_groups: dict[tuple[Hashable, Footprint, str], CaseGroup] = {}
+        self.evaluated = [0] * len(model.steps)  # by step: the number of evaluations
+        self.has_failed_outcome = False  # one outcome of an action failed, and not all of them
+        self._index_steps()
+
+    # ---- the columns by step ---------------------------------------------------------------------
+
+    def _index_steps(self) -> None:
+        """Build everything that depends on the indices of the model's steps."""
+        steps, groups = self.model.steps, step_groups(self.model)
+        self._step_groups = [group for group in groups for _ in range(group.size)]  # by step
+        self.selector, self.selector_node = Column(np.int32), Column(np.int32)
+        self.guard, self.guard_node = Column(np.int32), Column(np.int32)
+        self.input_channel, self.needs_quiescence = Column(np.int32), Column(np.uint16)
+        self.is_protocol, self.flags = Column(np.uint8), Column(np.uint8)
+        self._receivers: dict[Slot, list[int]] = {}  # by slot: the steps that receive from it
+        self._guarded: dict[Slot, list[int]] = {}  # by slot: the steps whose guards read it
+        self.disabled_steps = Column(np.uint64, -(-len(steps) // 64) or 1)
+        self.disabled_steps.extend([(0,) * self.disabled_steps.width] * len(self.values))
+        for index in range(len(steps)):
+            self._add_step(index)
+        for value_id, slot in enumerate(self.slots):
+            self._mark_blocked(slot, value_id)
+        for group in groups:
+            self._add_selector(group)
+        columns = self.input_channel.items, self.guard.items, self.selector.items
+        gates = {(i >> 6, slot) for slots in columns for i, slot in enumerate(slots) if slot >= 0}
+        self.gate_slots = Column(np.uint32, 2)
+        self.gate_slots.extend(sorted(gates))
+        self.guarded_steps = [index for index, step in enumerate(steps) if step.guards]
+        for column, index in enumerate(self.guarded_steps, len(self.value_ids)):
+            self._add_guard_column(index, column)
+
+    def widen(self, model: Model) -> None:
+        """Switch to a model that differs only in having more steps per action."""
+        assert not self.has_failed_outcome, "once discarded, it would look like a disabled outcome"
+        indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
+        moved = [indices[step.action, step.arguments] for step in self.model.steps]
+        evaluated = dict(zip(moved, self.evaluated, strict=True))
+        self.evaluated = [evaluated.get(index, 0) for index in range(len(model.steps))]
+        self.operands = {
+            reaction: (moved[index], message, old)
+            for reaction, (index, message, old) in self.operands.items()
+        }
+        self.model = model
+        self.lookup.discard(FAILED)
+        self.causes.clear()
+        self._index_steps()
+
+    def _add_step(self, index: int) -> None:
+        step = self.model.steps[index]
+        self.guard.append(-1 if step.cost is None else step.cost[0])
+        self.guard_node.append(self.lookup.new_node())
+        if step.cost is not None:
+            self._guarded.setdefault(step.cost[0], []).append(index)
+        takes = step.footprint.takes
+        self._register_input(takes)
+        self.input_channel.append(-1 if takes is None else takes)
+        if takes is not None:
+            self._receivers.setdefault(takes, []).append(index)
+        condition = 1 if step.serves is None else step.serves + 2
+        self.needs_quiescence.append(condition if step.only_when_quiescent else 0)
+        self.is_protocol.append(step.kind is StepKind.PROTOCOL)
+        self.flags.append(
+            IS_NODE_STEP * step.kind.is_node_step
+            | IS_FAIR * step.kind.is_fair
+            | NEEDS_EFFECT * step.needs_effect
+        )
+
+    def _add_selector(self, group: StepGroup) -> None:
+        dynamic = self.model.hints.dynamic_footprints.get((group.step.action, group.step.arguments))
+        self.selector.extend([-1 if dynamic is None else dynamic[0]] * group.size)
+        if dynamic is None:
+            self.selector_node.extend(self._intern_cases(group, group.step.footprint))
+        else:
+            self.selector_node.extend([self.lookup.new_node() for _ in range(group.size)])
+
+    # ---- guards ----------------------------------------------------------------------------------
+
+    def _add_value(self, slot: Slot, value: Value) -> int:
+        value_id = super()._add_value(slot, value)
+        self.disabled_steps.append((0,) * self.disabled_steps.width)
+        self._mark_blocked(slot, value_id)
+        return value_id
+
+    def _mark_blocked(self, slot: Slot, value_id: int) -> None:
+        """Disable the steps that find this value to be an empty channel or too small a budget."""
+        if slot in self._receivers and self.head[value_id] < 0:
+            self._mark_disabled(value_id, self._receivers[slot])
+        if steps := self._guarded.get(slot):
+            codes = {step: self._evaluate_cost(step, value_id) for step in steps}
+            self._mark_disabled(value_id, [s for s in steps if codes[s] not in (0, FAILED)])
+
+    def _mark_disabled(self, value_id: int, steps: Iterable[int]) -> None:
+        """Make the kernels skip `steps` in every state that contains this value."""
+        words = list(self.disabled_steps.items[value_id])
+        for step in steps:
+            words[step >> 6] |= 1 << (step & 63)
+        self.disabled_steps[value_id] = tuple(words)
+
+    def _evaluate_cost(self, index: int, budget: int) -> int:
+        """Memoize and return 0 if the budget with this id allows the step, else a negative code."""
+        cost = self.model.steps[index].cost
+        assert cost is not None
+        try:
+            remaining = cost[1](self.values[budget])
+            code = disabled_code(remaining) if isinstance(remaining, Disabled) else 0
+        except Exception as cause:
+            code = self._failed(index, cause)
+        return self.lookup.put(self.guard_node.items[index], budget, code)
+
+    def _add_guard_column(self, index: int, column: int) -> None:
+        """Make the kernel read the outcome of a step's guards from `column`; see `guards.py`."""
+        step = self.model.steps[index]
+        assert step.cost is None, "a step with guards cannot have a cost"
+        assert not step.only_when_quiescent, "a step with guards cannot wait for quiescence"
+        self.guard[index] = column
+        for outcome, result in (GUARD_PASSES, 0), (GUARD_PRUNES, DISABLED), (GUARD_RAISES, FAILED):
+            self.lookup.put(self.guard_node[index], outcome, result)
+
+    def run_guard(
+        self, index: int, prunes: Callable[[tuple[Value, ...]], bool], values: tuple[Value, ...]
+    ) -> int:
+        """Return the GUARD_* code of `prunes(values)`, which is part of a guard of step `index`."""
+        with self.lock:  # a guard may run a handler
+            try:
+                return GUARD_PRUNES if prunes(values) else GUARD_PASSES
+            except Exception as cause:
+                self._failed(index, cause)
+                return GUARD_RAISES
+
+    # ---- cases -----------------------------------------------------------------------------------
+
+    def _intern_cases(self, group: StepGroup, footprint: Footprint) -> list[int]:
+        """Return the id of each step's case for a footprint."""
+        key = group.key, footprint, identity(footprint.message)
+        cases = self._case_groups.get(key)
+        if cases is None:
+            self._register_input(footprint.takes)
+            reads = [
+                (slot, self.intern(slot, ()) if slot in footprint.emptiness_only else WHOLE_VALUE)
+                for slot in footprint.reads
+            ]
+            cases = self._case_groups[key] = CaseGroup(footprint, reads, [])
+        is_new = len(cases.ids) < group.size
+        while len(cases.ids) < group.size:
+            cases.ids.append(self.start.append(self.lookup.new_node()))
+            self.cases.append(cases)
+            self.takes.append(-1 if footprint.takes is None else footprint.takes)
+            self.read_range.append(self.read_slots.extend(cases.reads))
+        has_input = footprint.takes is not None or footprint.reads
+        if not has_input and (is_new or self.start[cases.ids[0]] == FAILED):
+            codes = self._evaluate(group, footprint, -1, ())
+            for case_id, code in zip(cases.ids, codes, strict=True):
+                self.start[case_id] = code  # in place of a trie
+        return cases.ids
+
+    def _select_cases(self, group: StepGroup, value_id: int) -> list[int]:
+        """Memoize and return each step's case, or a negative code, for a value of the selector."""
+        select = self.model.hints.dynamic_footprints[group.step.action, group.step.arguments][1]
+        steps = range(group.first, group.first + group.size)
+        try:
+            footprint = select(self.values[value_id])
+        except Exception as cause:
+            codes = [self._failed(index, cause) for index in steps]
+        else:
+            if isinstance(footprint, Disabled):
+                codes = [disabled_code(footprint)] * group.size
+                self._mark_disabled(value_id, steps)
+            else:
+                codes = self._intern_cases(group, footprint)
+        for index in steps:
+            self.lookup.put(self.selector_node.items[index], value_id, codes[index - group.first])
+        return codes
+
+    # ---- misses ----------------------------------------------------------------------------------
+
+    def memoize_step(self, row: Row, index: int) -> None:
+        """Store the entries that the kernels need to fire step `index`, whose guards pass."""
+        with self.lock:
+            group, case_id = self._step_groups[index], self.selector_node.items[index]
+            if (selector := self.selector.items[index]) >= 0:
+                case_id = self.lookup.get(case_id, row[selector])
+                if case_id is None:
+                    case_id = self._select_cases(group, row[selector])[index - group.first]
+                if case_id < 0:
+                    return
+            if (reaction := self._reaction(group, case_id, row)) >= 0:
+                self._memoize_appends(row, reaction, index)
+
+    def _reaction(self, group: StepGroup, case_id: int, row: Row) -> int:
+        """Return a case's reaction in a state, or a negative code."""
+        footprint, reads, case_ids = self.cases[case_id]
+        lookup, roots, message = self.lookup, self.start.items, -1
+        path = [row[slot] if empty == WHOLE_VALUE else row[slot] != empty for slot, empty in reads]
+        if footprint.takes is not None:
+            if (message := self.head.items[row[footprint.takes]]) < 0:
+                return DISABLED
+            path.insert(0, message)
+        if not path:
+            return int(roots[case_id])
+        last = path.pop()
+        node = lookup.walk(roots[case_id], path)
+        if (known := lookup.get(node, last)) is not None:
+            return known
+        if group.size == 1:
+            return lookup.put(node, last, self._evaluate(group, footprint, message, row)[0])
+        nodes = [lookup.walk(roots[each], path) for each in case_ids]
+        if (first := lookup.get(nodes[0], last)) is not None:  # fewer steps sufficed before `widen`
+            return lookup.put(node, last, surplus_code(first))
+        codes = self._evaluate(group, footprint, message, row)
+        for leaf, code in zip(nodes, codes, strict=True):
+            lookup.put(leaf, last, code)
+        return codes[nodes.index(node)]
+
+    def _evaluate(
+        self, group: StepGroup, footprint: Footprint, message: int, row: Row
+    ) -> list[int]:
+        """Run an action once, and return the reaction or the negative code of each step."""
+        self.evaluated[group.first] += 1
+        old = {slot: row[slot] for slot in footprint.reads}
+        head = None if message < 0 else self.messages[message]
+        try:
+            values = [self.values[row[slot]] for slot in footprint.reads]
+            effects = group.evaluate(footprint, head, values)
+            group.require_steps(len(effects))
+        except Exception as cause:
+            return [self._fail_outcome(group, choice, cause) for choice in range(group.size)]
+        codes = []
+        for choice, effect in enumerate(effects):
+            if isinstance(effect, Disabled):
+                codes.append(disabled_code(effect))
+                continue
+            try:
+                if not isinstance(effect, Effect):
+                    raise effect.with_traceback(None)
+                codes.append(self._add_reaction(group, footprint.takes, old, effect))
+                self.operands[codes[-1]] = group.first + choice, message, old
+            except Exception as cause:
+                self.has_failed_outcome = True
+                codes.append(self._fail_outcome(group, choice, cause))
+        return codes + [surplus_code(codes[0])] * (group.size - len(codes))
+
+    def _fail_outcome(self, group: StepGroup, choice: int, cause: Exception) -> int:
+        """Record an exception for all steps that share this outcome, and return FAILED."""
+        for other in self._step_groups:
+            if other.key == group.key:
+                self._failed(other.first + choice, cause)
+        return FAILED
+
+
+def disabled_code(outcome: Disabled) -> int:
+    return PERMANENTLY_DISABLED if outcome.permanent else DISABLED
+
+
+def surplus_code(first: int) -> int:
+    """Return the code of a step beyond an action's last outcome, given that of its first step."""
+    return first if first == PERMANENTLY_DISABLED else DISABLED

@@ -1,0 +1,83 @@
+"""Interned slot values and messages, with the columns that the kernels read for each value."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from operator import xor
+
+import numpy as np
+
+from roamcheck.model.interface import Model, Slot, SlotItem, State, Value
+from roamcheck.nodes.values.identity import ExactTuple, identity
+
+from .column import Column
+from .content_keys import Fingerprints
+
+Row = Sequence[int]  # the id of each slot's value
+
+
+class ValueTable:
+    """The values of one model. Their ids are unique across all slots."""
+
+    def __init__(self, model: Model, wide: bool) -> None:
+        self.model, self.width = model, 2 if wide else 1
+        self.values: list[Value] = []
+        self.slots: list[Slot] = []  # by value
+        self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
+        self.fingerprints = Fingerprints()
+        self.messages: list[SlotItem] = []
+        self._message_ids: dict[tuple[Slot, str], int] = {}
+        self.key, self.busy = Column(np.uint64, self.width), Column(np.uint8)
+        self.head, self.tail = Column(np.int32), Column(np.int32)
+        self.pop_delta = Column(np.uint64, self.width)
+        self.input_slots: set[Slot] = set()
+
+    def intern(self, slot: Slot, value: Value) -> int:
+        """Return the id of a value of state variable `slot`, assigning one if the value is new."""
+        value_id = self.value_ids[slot].get(identity(value))
+        return self._add_value(slot, value) if value_id is None else value_id
+
+    def row(self, state: State) -> list[int]:
+        """Encode a state as value ids."""
+        return [self.intern(slot, value) for slot, value in enumerate(state)]
+
+    def state(self, row: Row) -> State:
+        """Decode a row of value ids."""
+        return ExactTuple(self.values[value_id] for value_id in row)
+
+    def _add_value(self, slot: Slot, value: Value) -> int:
+        """Intern a new value of a state variable, fill in its table columns, and return its id."""
+        is_busy = not self.model.idle(slot, value)  # it may raise, so no column has grown yet
+        key = self.fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
+        head = tail = -1
+        if isinstance(value, tuple) and value and slot in self.input_slots:
+            tail = self.intern(slot, value[1:])
+            head = self._intern_message(slot, value[0])
+        value_id = self.value_ids[slot][identity(value)] = len(self.values)
+        self.values.append(value)
+        self.slots.append(slot)
+        self.key.append(key)
+        self.busy.append(is_busy)
+        self.head.append(head)
+        self.tail.append(tail)
+        self.pop_delta.append(key if tail < 0 else tuple(map(xor, key, self.key[tail])))
+        return value_id
+
+    def _intern_message(self, slot: Slot, message: SlotItem) -> int:
+        message_id = self._message_ids.setdefault((slot, identity(message)), len(self.messages))
+        if message_id == len(self.messages):
+            self.messages.append(message)
+        return message_id
+
+    def _register_input(self, slot: Slot | None) -> None:
+        """Record the head and tail of every present and future value of a channel."""
+        if slot is None or slot in self.input_slots:
+            return
+        self.input_slots.add(slot)
+        for value_id in list(self.value_ids[slot].values()):
+            value = self.values[value_id]
+            assert isinstance(value, tuple)
+            if value:
+                tail = self.tail[value_id] = self.intern(slot, value[1:])
+                self.head[value_id] = self._intern_message(slot, value[0])
+                self.pop_delta[value_id] = tuple(map(xor, self.key[value_id], self.key[tail]))

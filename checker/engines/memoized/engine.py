@@ -1,0 +1,216 @@
+"""The reference explorer's search, run on the memo tables of `memo_tables.py`.
+
+It needs neither NumPy nor Numba, which makes it the fastest engine for small and mid-size models.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from dataclasses import replace
+
+from roamcheck.checker.engines import reference
+from roamcheck.checker.engines.collector import gc_disabled
+from roamcheck.checker.engines.reference import PER_STATE_KINDS, StopSearch
+from roamcheck.checker.liveness.graph import PRUNED
+from roamcheck.checker.liveness.properties import LivenessResult
+from roamcheck.checker.verdicts.verdict import Exploration, Growth, Progress, StepFailed
+from roamcheck.model.interface import Model, Predicate, Step, fire
+from roamcheck.nodes.violation import Violation
+
+from .memo_tables import MemoTables, Row, projection
+from .predicate_memo import MAX_RESULTS, PredicateMemo, PredicateMemos
+
+# A predicate in the inner loop: the ids that it reads, the combinations that passed, and its test.
+Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool]]
+
+
+def make_check(memo: PredicateMemo) -> Check:
+    project, passed = projection(tuple(memo.predicate.observed)), set[Hashable]()
+
+    def fails(row: Row) -> bool:
+        if memo.fails(row):
+            return True
+        if len(passed) >= MAX_RESULTS:
+            passed.clear()
+        passed.add(project(row))
+        return False
+
+    return project, passed, fails
+
+
+def written_slots(step: Step) -> frozenset[int | None]:
+    footprint, budget = step.footprint, step.cost and step.cost[0]
+    return frozenset((footprint.takes, budget, *footprint.reads, *footprint.appends))
+
+
+class MemoizedSearch(MemoTables, reference.ReferenceSearch):
+    """A breadth-first search over rows of value ids."""
+
+    def __init__(
+        self, model: Model, max_states: int | None, max_depth: int | None, first: bool
+    ) -> None:
+        reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
+        MemoTables.__init__(self, model)
+        self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
+        if model.hints.symmetry is not None:
+            self.canonical = model.hints.symmetry.representatives(self.values)
+        # Called at `milestone` states. It returns the next milestone, or None to hand over.
+        self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
+        self.milestone: int | None = None
+        self.hands_over = False
+        self.seeks_early_lasso = first and not self.declares_quiescence
+        self.failed_state: int | None = None  # whose expansion raised
+        self.predicates = PredicateMemos(self.values)
+        self.constraint_checks: list[list[Check]] = []  # by step
+        self.invariant_checks: list[list[Check]] = []  # by step
+
+    def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
+        with gc_disabled():
+            return super().explore(observe)
+
+    def run(self, observe: Callable[[Progress], None] | None) -> None:
+        self.constraint_checks = self.checks_by_step(self.model.constraints)
+        self.index_invariants()
+        if self.failed_state is not None:  # see `resumption.py`
+            for i in range(self.failed_state, self.levels[-1]):
+                self.expand(i)
+        super().run(observe)
+
+    def index_invariants(self) -> None:
+        self.invariant_checks = self.checks_by_step(
+            predicate
+            for prop in self.model.properties
+            if prop.kind in PER_STATE_KINDS and prop.name not in self.counterexamples
+            for predicate in prop.predicates
+        )
+
+    def checks_by_step(self, predicates: Iterable[Predicate]) -> list[list[Check]]:
+        """Return for each step the predicates that read a slot which it may change."""
+        observed = [(p.observed, make_check(self.predicates[p])) for p in predicates]
+        if self.canonical is not None:  # which may change any slot
+            return [[check for _, check in observed]] * len(self.model.steps)
+        written = [*map(written_slots, self.model.steps)]
+        affected = {
+            slots: [check for reads, check in observed if not slots.isdisjoint(reads)]
+            for slots in set(written)
+        }
+        return [affected[slots] for slots in written]
+
+    def encode(self, state: Row) -> Row:
+        row = super().encode(state)
+        return row if self.canonical is None else self.canonical(row)
+
+    def expand(self, i: int) -> None:
+        row, fired, lookup, canonical = self.states[i], self.fired, self.ids.get, self.canonical
+        steps, targets, is_active = [], [], False
+        self.current_step = -1
+        try:
+            for step, after in self.transitions(row, self.quiescent[i] > 0):
+                target: int | None
+                if after is None:
+                    target = PRUNED
+                else:
+                    fired[step] += 1
+                    if (target := lookup(after)) == i:
+                        if not self.needs_effect[step]:
+                            steps.append(step)
+                            targets.append(i)
+                        continue
+                    if target is None and canonical is not None:
+                        target = lookup(after := canonical(after))
+                    if target is None:
+                        target = self.discover(after, i, step)
+                is_active = is_active or self.is_node_step[step]
+                steps.append(step)
+                targets.append(target)
+        except Exception as cause:
+            if self.current_step < 0 or isinstance(cause, MemoryError):
+                raise
+            self.failed_state, failed = i, self.model.steps[self.current_step]
+            error = self.reference_error(failed, row, cause)
+            raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
+        if self.keeps_edges or not is_active:
+            self.record_edges(i, steps, targets, is_active)
+
+    def discover(self, row: Row, origin: int, step: int) -> int:
+        """Add and check a successor, and return its id or PRUNED.
+
+        The parent passed every check, so only those that the step affects are repeated.
+        """
+        for project, passed, fails in self.constraint_checks[step]:
+            if project(row) not in passed and fails(row):
+                if not self.pruned:  # one suffices to mark the search as bounded
+                    self.pruned.add(row)
+                return PRUNED
+        i = len(self.states)
+        if i == self.max_states:
+            self.hit_state_limit = True
+            raise StopSearch
+        if self.milestone is not None and i >= self.milestone:
+            self.pass_milestone()
+        self.ids[row] = i
+        self.states.append(row)
+        self.origin.append(origin)
+        self.arrival.append(step)
+        self.quiescent.append(is_quiescent := self.declares_quiescence and self.is_quiescent(row))
+        if is_quiescent:
+            self.check_state(i)
+            return i
+        for project, passed, fails in self.invariant_checks[step]:
+            if project(row) not in passed and fails(row):
+                self.check_state(i)
+                break
+        return i
+
+    def pass_milestone(self) -> None:
+        """Set the next milestone or stop. With `first`, look for a lasso at the first one."""
+        if self.seeks_early_lasso:
+            self.seeks_early_lasso = False
+            self.check_liveness(range(len(self.graph.out) - 1))
+            if self.liveness.counterexamples:
+                raise StopSearch
+            self.liveness = LivenessResult()
+        self.milestone = self.on_milestone(self)
+        if self.milestone is None:
+            self.hands_over = True
+            raise StopSearch
+
+    def check_state(self, i: int) -> None:
+        decided = len(self.counterexamples)
+        super().check_state(i)
+        if len(self.counterexamples) > decided:
+            self.index_invariants()
+
+    def reference_error(self, step: Step, row: Row, cause: Exception) -> Exception:
+        """Return the exception that `fire` raises for this step, or `cause` if it raises none."""
+        try:
+            fire(self.model, step, self.state(row))
+        except Exception as raised:
+            return raised
+        return cause
+
+    def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
+        return self.predicates[predicate].violation(row)
+
+    def is_at_limit(self) -> bool:
+        """Return whether a limit ended the search, which a hand-over is not."""
+        return super().is_at_limit() and not self.hands_over
+
+    def busy(self, i: int) -> frozenset[int]:
+        """Return the variables of state i that have pending work."""
+        return self.busy_slots(self.states[i])
+
+    def is_budget_spent(self, i: int) -> bool:
+        return bool(self.call(self.budget_spent, self.states[i]))
+
+    def result(
+        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
+    ) -> Exploration:
+        """Return the result so far, with statistics of the memo tables."""
+        slots, steps = self.model.layout.slots, self.model.steps
+        values = {spec.name: len(ids) for spec, ids in zip(slots, self.value_ids, strict=True)}
+        evaluations = {str(step): times for step, times in zip(steps, self.evaluated, strict=True)}
+        return replace(
+            super().result(complete, interrupted, failed),
+            growth=Growth(values, evaluations, sum(self.evaluated)),
+        )

@@ -1,0 +1,366 @@
+"""Interned values and memoized steps, in pure Python.
+
+A state is a *row* of value ids. Each step and predicate is evaluated once per distinct combination
+of the values that it reads. Steps are indexed by their *trigger*, the slot whose value alone can
+disable them, so an empty channel costs one lookup however many steps serve it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator
+from dataclasses import dataclass, field
+from functools import cache, partial
+from itertools import chain, groupby
+from operator import attrgetter, getitem, itemgetter
+from typing import Any, NamedTuple, NoReturn, TypeVar, cast
+
+from roamcheck.model.effects import Effect, StepGroup, step_groups
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Guard,
+    Model,
+    Slot,
+    SlotItem,
+    State,
+    Step,
+    Value,
+)
+from roamcheck.nodes.values.identity import ExactTuple, identity
+
+Row = tuple[Any, ...]  # the id of each slot's value
+T = TypeVar("T")
+
+
+class ValueCache(dict[int, T]):
+    """A function of a value id, evaluated on the first lookup."""
+
+    __slots__ = ("function",)
+
+    def __init__(self, function: Callable[[int], T]) -> None:
+        self.function = function
+
+    def __missing__(self, value_id: int) -> T:
+        result = self[value_id] = self.function(value_id)
+        return result
+
+
+class Precondition(NamedTuple):
+    """A step's conditions on slots outside its footprint."""
+
+    may_be_busy: frozenset[Slot | None] | None  # if set, all other slots must be idle
+    # Each guard, whether it applies by value id, and its predicate.
+    guards: tuple[tuple[Guard, dict[int, bool], MemoizedFunction], ...]
+
+
+# The records of the inner loop are plain tuples, which Python unpacks fastest.
+# One outcome of an action: its position, the slots that it overwrites with their new values,
+# and the slots that it appends to with a map from their old to their new values.
+Reaction = tuple[int, tuple[tuple[Slot, int], ...], tuple[tuple[Slot, ValueCache[int]], ...]]
+Reactions = dict[Hashable, tuple[Reaction, ...]]  # by the values read; empty if disabled
+# Placeholders for the table of a case.
+NEVER_ENABLED: Reactions = {}  # but its guards are still checked
+BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
+
+
+@dataclass(slots=True)
+class Action:
+    """A group of steps, with caches for its conditions."""
+
+    group: StepGroup
+    first: int
+    step: Step
+    precondition: Precondition | None
+    budget: tuple[Slot, ValueCache[int | None]] | None  # what remains; None if it is too small
+    selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None
+    last_case: Case | None = None  # the latest one that takes from no channel
+
+    @property
+    def trigger(self) -> Slot | None:
+        if self.selector is not None:
+            return self.selector[0]
+        if self.step.footprint.takes is None and self.budget is not None:
+            return self.budget[0]
+        return self.step.footprint.takes
+
+
+# An action as narrowed by its trigger's value: whether it has further conditions, its footprint,
+# the key function and table of its reactions, and the channel that it takes from with its tail.
+Case = tuple[Action, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int]
+
+
+@dataclass(frozen=True, slots=True)
+class MemoizedFunction:
+    """A function of some slots, with its cached results."""
+
+    reads: tuple[Slot, ...]
+    function: Callable[[tuple[Value, ...]], Any]
+    project: Callable[[Row], Hashable]
+    results: dict[Hashable, Any] = field(default_factory=dict)
+
+
+@cache
+def projection(slots: tuple[Slot, ...]) -> Callable[[Row], Hashable]:
+    """Return a function that extracts a hashable key for `slots` from a row."""
+    return itemgetter(*slots) if slots else lambda row: None
+
+
+def reraise(error: Exception, _: object) -> NoReturn:
+    """Raise an exception that was postponed until the search reaches its step."""
+    raise error
+
+
+def memoize(
+    reads: tuple[Slot, ...], function: Callable[[tuple[Value, ...]], Any]
+) -> MemoizedFunction:
+    """Return an empty cache for a function of the slots `reads`."""
+    return MemoizedFunction(reads, function, projection(reads))
+
+
+def make_precondition(step: Step) -> Precondition | None:
+    """Return the step's precondition with empty caches, or None if it has none."""
+    if not step.only_when_quiescent and not step.guards:
+        return None
+    return Precondition(
+        frozenset({step.serves}) if step.only_when_quiescent else None,
+        tuple((g, {}, memoize(g.predicate.reads, g.predicate.check)) for g in step.guards),
+    )
+
+
+class MemoTables:
+    """A model's interned values and memoized transitions."""
+
+    def __init__(self, model: Model) -> None:
+        self.values: list[Value] = []
+        self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
+        self.is_busy: list[bool] = []  # by value
+        self.channels: dict[int, tuple[str, int]] = {}  # by value: the head's identity, the tail
+        self.append_results: dict[tuple[Slot, str], ValueCache[int]] = {}  # by appended messages
+        self.reactions: dict[Hashable, Reactions] = {}  # by action, footprint and message
+        self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
+        self.index_steps(model)
+
+    def index_steps(self, model: Model) -> None:
+        """Adopt the steps of `model`, which may have more per action than the previous one."""
+        self.model = model
+        self.evaluated = [0] * len(model.steps)
+        # Each run of actions with one trigger has its own table, which preserves the step order.
+        triggers: list[Slot] = []
+        self.cases: list[ValueCache[tuple[Case, ...]]] = []
+        for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
+            triggers.append(trigger or 0)
+            self.cases.append(ValueCache(partial(self.select_cases, [*actions])))
+        self.trigger_values = itemgetter(*triggers, 0, 0)  # padded, so that it returns a tuple
+        self.budget_spent = memoize(model.budget, model.spent)
+        self.current_step = 0  # identifies the step if `transitions` raises
+
+    def encode(self, state: State) -> Row:
+        """Return a state as a tuple of interned value ids."""
+        return tuple([self.intern(slot, value) for slot, value in enumerate(state)])
+
+    def state(self, row: Row) -> State:
+        """Decode a row into a state."""
+        return ExactTuple([self.values[value_id] for value_id in row])
+
+    def intern(self, slot: Slot, value: Value) -> int:
+        """Return the id of a slot's value. Ids are unique across all slots."""
+        key = identity(value)
+        value_id = self.value_ids[slot].get(key)
+        if value_id is None:
+            self.record_busy(slot, value)
+            value_id = self.value_ids[slot][key] = len(self.values)
+            self.values.append(value)
+        return value_id
+
+    def record_busy(self, slot: Slot, value: Value) -> None:
+        """Record whether a newly interned value means pending work, which rules out quiescence."""
+        self.is_busy.append(self.model.declares_quiescence and not self.model.idle(slot, value))
+
+    def is_quiescent(self, row: Row) -> bool:
+        """Return whether no variable of the state has pending work."""
+        return not any(map(self.is_busy.__getitem__, row))
+
+    def busy_slots(self, row: Row) -> frozenset[Slot]:
+        """Return the state variables with pending work, such as non-empty channels."""
+        return frozenset(slot for slot, value in enumerate(row) if self.is_busy[value])
+
+    def call(self, memoized: MemoizedFunction, row: Row) -> Any:
+        """Return a memoized function's result for `row`, evaluating it on a cache miss."""
+        key = memoized.project(row)
+        if key not in memoized.results:
+            values = tuple([self.values[row[slot]] for slot in memoized.reads])
+            memoized.results[key] = memoized.function(values)
+        return memoized.results[key]
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def make_actions(self) -> Iterator[Action]:
+        for group in step_groups(self.model):
+            step = group.step
+            selector = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
+            budget = step.cost and (step.cost[0], ValueCache(partial(self.charge, *step.cost)))
+            yield Action(group, group.first, step, make_precondition(step), budget, selector)
+
+    def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row | None]]:
+        """Yield the index and successor of each enabled step; None if a guard prunes the step.
+
+        A step's exception propagates.
+        """
+        cases = chain.from_iterable(map(getitem, self.cases, self.trigger_values(row)))
+        for action, is_conditional, footprint, project, table, takes, tail in cases:
+            source, choice = row, 0
+            try:
+                if is_conditional:
+                    if (precondition := action.precondition) is not None:
+                        allowed = precondition.may_be_busy
+                        if not (allowed is None or quiescent or self.busy_slots(row) <= allowed):
+                            continue
+                        if precondition.guards and self.is_pruned(precondition, row):
+                            yield from ((action.first + k, None) for k in range(action.group.size))
+                            continue
+                    if action.budget is not None:
+                        slot, remaining = action.budget
+                        if (value := remaining[row[slot]]) is None:
+                            continue
+                        source = (*row[:slot], value, *row[slot + 1 :])
+                    if table is NEVER_ENABLED:
+                        continue
+                    if table is BY_CHANNEL:
+                        if (case := self.make_case(action, footprint, row[takes or 0])) is None:
+                            continue
+                        table, takes, tail = case[4:]
+                reactions = table.get(key := project(row))
+                if reactions is None:
+                    reactions = self.evaluate_action(action, footprint, row, table, key)
+                for choice, changes, appends in reactions:
+                    after = [*source]
+                    if takes is not None:
+                        after[takes] = tail
+                    for slot, value in changes:
+                        after[slot] = value
+                    for slot, appended in appends:
+                        after[slot] = appended[after[slot]]
+                    yield action.first + choice, tuple(after)
+            except Exception:
+                self.current_step = action.first + choice
+                raise
+
+    def is_pruned(self, precondition: Precondition, row: Row) -> bool:
+        """Return whether one of a step's guards applies to the state and is violated."""
+        for guard, applies, predicate in precondition.guards:
+            value = row[guard.slot]
+            if value not in applies:
+                applies[value] = guard.applies(self.values[value])
+            if applies[value] and self.call(predicate, row) is not None:
+                return True
+        return False
+
+    def select_cases(self, actions: list[Action], value_id: int) -> tuple[Case, ...]:
+        """Return the cases of the actions that this value of their trigger may enable."""
+        cases: list[Case] = []
+        for action in actions:
+            try:
+                case = self.select_case(action, value_id)
+            except Exception as error:
+                case = action, True, Footprint(), partial(reraise, error), {}, None, 0
+            if case is not None:
+                cases.append(case)
+            elif action.step.guards:
+                cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))
+        return tuple(cases)
+
+    def select_case(self, action: Action, value_id: int) -> Case | None:
+        footprint: Footprint | Disabled = action.step.footprint
+        if action.selector is not None:
+            footprint = action.selector[1](self.values[value_id])
+        if isinstance(footprint, Disabled):
+            return None
+        budget, takes = action.budget, footprint.takes
+        if budget is not None and budget[0] == action.trigger and budget[1][value_id] is None:
+            return None
+        if takes is not None and takes != action.trigger:
+            return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
+        if takes is not None:
+            return self.make_case(action, footprint, value_id)
+        if action.last_case is None or action.last_case[2] is not footprint:
+            action.last_case = self.make_case(action, footprint, value_id)
+        return action.last_case
+
+    def make_case(self, action: Action, footprint: Footprint, channel: int) -> Case | None:
+        """Return an action's case, or None if it takes from `channel` and that is empty."""
+        takes, tail = footprint.takes, 0
+        if takes is None:
+            message = identity(footprint.message)
+        elif channel in self.channels:
+            message, tail = self.channels[channel]
+        elif items := cast("tuple[SlotItem, ...]", self.values[channel]):
+            message, tail = self.channels[channel] = (
+                identity(items[0]),
+                self.intern(takes, items[1:]),
+            )
+        else:
+            return None
+        accesses = takes, footprint.reads, footprint.appends, footprint.emptiness_only
+        table = self.reactions.setdefault((action.group.key, accesses, message), {})
+        is_conditional = action.precondition is not None or action.budget is not None
+        return action, is_conditional, footprint, self.key_function(footprint), table, takes, tail
+
+    def key_function(self, footprint: Footprint) -> Callable[[Row], Hashable]:
+        """Return a function that extracts from a row what a step with this footprint reads."""
+        reads, channels, values = footprint.reads, footprint.emptiness_only, self.values
+        if not channels:
+            return projection(reads)
+        if (reads, channels) not in self.key_functions:
+            project = projection(tuple(slot for slot in reads if slot not in channels))
+            self.key_functions[reads, channels] = lambda row: (
+                project(row),
+                *[not values[row[slot]] for slot in channels],
+            )
+        return self.key_functions[reads, channels]
+
+    def evaluate_action(
+        self, action: Action, footprint: Footprint, row: Row, table: Reactions, key: Hashable
+    ) -> tuple[Reaction, ...]:
+        """Evaluate an action's steps, then cache and return the effects of the enabled ones."""
+        head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
+        values = [self.values[row[slot]] for slot in footprint.reads]
+        self.evaluated[action.first] += 1
+        effects = action.group.evaluate(footprint, head, values)
+        if len(effects) > 1:
+            action.group.require_steps(len(effects))
+        elif type(effects[0]) is Disabled:
+            return table.setdefault(key, ())
+        reactions = []
+        for choice, effect in enumerate(effects):
+            try:
+                if isinstance(effect, Effect):
+                    reactions.append(self.make_reaction(choice, effect))
+                elif isinstance(effect, Exception):
+                    raise effect.with_traceback(None)
+            except Exception as error:  # the earlier outcomes fire first
+                return (*reactions, (choice, (), ((0, ValueCache(partial(reraise, error))),)))
+        result = table[key] = tuple(reactions)
+        return result
+
+    def make_reaction(self, choice: int, effect: Effect) -> Reaction:
+        changes = [(slot, self.intern(slot, value)) for slot, value in effect.writes]
+        appends = []
+        for slot, messages in effect.sends:
+            if (appended := self.append_results.get(key := (slot, identity(messages)))) is None:
+                appended = self.append_results[key] = ValueCache(
+                    partial(self.append, slot, messages)
+                )
+            appends.append((slot, appended))
+        return choice, tuple(changes), tuple(appends)
+
+    def append(self, slot: Slot, messages: tuple[SlotItem, ...], value_id: int) -> int:
+        """Return the id of a slot's value after appending `messages`."""
+        spec = self.model.layout.slots[slot]
+        return self.intern(slot, spec.append(self.values[value_id], messages))
+
+    def charge(
+        self, slot: Slot, cost: Callable[[Any], Value | Disabled], value_id: int
+    ) -> int | None:
+        """Return the id of the budget left after a step, or None if it is too small."""
+        remaining = cost(self.values[value_id])
+        return None if isinstance(remaining, Disabled) else self.intern(slot, remaining)

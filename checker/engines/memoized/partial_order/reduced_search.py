@@ -1,0 +1,110 @@
+"""A breadth-first search that explores only a stubborn set of steps in each state."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row
+from roamcheck.checker.engines.reference import ReferenceSearch, StopSearch
+from roamcheck.checker.verdicts.verdict import (
+    NETWORK_KINDS,
+    Exploration,
+    Progress,
+    StepFailed,
+    decide_verdicts,
+)
+from roamcheck.model.interface import Predicate, State
+from roamcheck.nodes.violation import Violation
+
+from .stubborn import StubbornSets
+
+MAX_UNREDUCED_STATES = 10_000  # states that explore several steps and postpone none
+MAX_FULL_PASSES = 4  # bounds the states of all passes together
+
+
+class ReducedSearch(ReferenceSearch):
+    """One pass over a network, on the memo tables of a paused, unreduced search."""
+
+    def __init__(
+        self, full: MemoizedSearch, sets: StubbornSets, max_states: int, max_depth: int | None
+    ) -> None:
+        super().__init__(full.model, max_states, max_depth, full.first)
+        self.full, self.sets, self.began = full, sets, full.began
+        self.counterexamples.update(full.counterexamples)
+        self.initial_version = sets.version
+        self.expanded = self.unreduced_states = 0
+
+    def encode(self, state: State) -> Row:
+        return self.full.encode(state)
+
+    def state(self, row: Row, /) -> State:
+        return self.full.state(row)
+
+    def evaluate(self, predicate: Predicate, row: Row, /) -> Violation | None:
+        return self.full.evaluate(predicate, row)
+
+    def successors(self, i: int) -> Iterator[tuple[int, Row]]:
+        """Yield the steps of a stubborn set, or all if it leads only to expanded states.
+
+        That is the cycle proviso: from any state, a path of increasing ids ends in a full one.
+        """
+        row = self.states[i]
+        try:
+            successors = enabled_steps(self.full, row)
+        except MemoryError:
+            raise
+        except Exception as cause:
+            index, self.full.current_step = self.full.current_step, -1
+            failed = self.model.steps[index]
+            error = self.full.reference_error(failed, row, cause)
+            raise StepFailed(failed, index, *self.path(i), error) from cause
+        selected = self.sets.select(row, successors)
+        if all(self.ids.get(successors[step], i + 1) <= i for step in selected):
+            selected = [*successors]
+        self.unreduced_states += 1 < len(selected) == len(successors)
+        if self.unreduced_states > MAX_UNREDUCED_STATES:
+            raise StopSearch
+        for step in selected:
+            yield step, successors[step]
+        self.expanded += 1
+
+    def result(
+        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
+    ) -> Exploration:
+        """Return the result. It is incomplete if the record of dependencies has grown."""
+        complete = complete and self.sets.version == self.initial_version
+        result = super().result(complete, interrupted, failed)
+        verdicts = decide_verdicts(
+            self.model, self.counterexamples, result.counts, complete, failed, True, NETWORK_KINDS
+        )
+        return replace(result, verdicts=verdicts, reductions=("partial-order",))
+
+    def is_exhausted(self) -> bool:
+        """Return whether the pass has expanded all of its states above `max_depth`."""
+        is_deep_enough = self.max_depth is not None and len(self.levels) > self.max_depth
+        return self.expanded == (self.levels[-1] if is_deep_enough else len(self.states)) > 0
+
+
+def search_to_fixed_point(
+    full: MemoizedSearch,
+    sets: StubbornSets,
+    max_states: int,
+    max_depth: int | None = None,
+    observe: Callable[[Progress], None] | None = None,
+) -> Exploration:
+    """Repeat the reduced search until a pass learns no new dependency, or stops early."""
+    allowance = MAX_FULL_PASSES * max_states
+    while True:
+        search = ReducedSearch(full, sets, max_states, max_depth)
+        result = search.explore(observe)
+        allowance -= len(search.states)
+        is_final = sets.version == search.initial_version
+        if is_final or result.interrupted or not search.is_exhausted() or allowance <= 0:
+            return result
+
+
+def enabled_steps(search: MemoizedSearch, row: Row) -> dict[int, Row]:
+    """Return the successor of a state under each enabled step."""
+    return {step: after for step, after in search.transitions(row, False) if after is not None}

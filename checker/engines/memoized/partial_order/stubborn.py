@@ -1,0 +1,88 @@
+"""Record the accesses of steps, and compute stubborn sets from that record."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from functools import cache
+
+from roamcheck.checker.engines.memoized.memo_tables import Row
+from roamcheck.model.interface import Model, Predicate, Slot, Value
+
+from .accesses import CONFLICTS, MODES, AccessTable, set_bits
+from .visibility import Visibility
+
+
+class StubbornSets:
+    """The learned dependencies of a model's steps. Sets of steps are bit masks."""
+
+    def __init__(self, model: Model, values: list[Value], predicates: Sequence[Predicate]) -> None:
+        self.model = model
+        self.tables = [AccessTable(model, step, values) for step in model.steps]
+        self.visibility = Visibility(model.layout, values, predicates)
+        self.is_node_step = [step.kind.is_node_step for step in model.steps]
+        self.recorded = [0] * len(model.steps)  # each step's accesses so far
+        self.steps_by_access: dict[tuple[Slot, int], int] = defaultdict(int)
+        self.version = 0  # increases whenever the record grows
+        self.conflicts = cache(self.find_conflicts)
+
+    def select(self, row: Row, successors: Mapping[int, Row]) -> list[int]:
+        """Record a state, and return the enabled steps of its smallest stubborn set.
+
+        `successors` holds the result of every enabled step.
+        """
+        accesses = self.record(row, successors)
+        best = enabled = sum(1 << step for step in successors)
+        tried = 0
+        for seed, after in successors.items():
+            if self.is_node_step[seed] and after != row and best.bit_count() > 1:
+                if members := self.closure(seed, accesses, tried):
+                    best = min(best, members & enabled, key=int.bit_count)
+                tried |= 1 << seed
+        return [*set_bits(best)]
+
+    def record(self, row: Row, successors: Mapping[int, Row]) -> list[int]:
+        """Add each step's accesses in this state to the record, and return them."""
+        self.version += self.visibility.learn_reads(row)
+        result = []
+        for step, table in enumerate(self.tables):
+            mask, outputs = table.look_up(row)
+            if (after := successors.get(step)) is not None:
+                for slot, change in outputs:
+                    if after[slot] != row[slot]:
+                        mask |= change | self.visibility.changes(slot, row[slot], after[slot])
+            if unrecorded := mask & ~self.recorded[step]:
+                self.recorded[step] |= mask
+                for bit in set_bits(unrecorded):
+                    self.steps_by_access[divmod(bit, len(MODES))] |= 1 << step
+                self.version += 1
+                self.conflicts.cache_clear()
+            result.append(mask)
+        return result
+
+    def closure(self, seed: int, accesses: Sequence[int], tried: int) -> int:
+        """Return the stubborn set of `seed`, or 0 if it includes that of a seed in `tried`."""
+        members = pending = 1 << seed
+        while pending:
+            step = pending.bit_length() - 1
+            added = self.conflicts(step, accesses[step]) & ~members
+            if added & tried:
+                return 0
+            members |= added
+            pending ^= added | 1 << step
+        return members
+
+    def find_conflicts(self, step: int, accesses: int) -> int:
+        """Return the steps whose record conflicts with these accesses of `step`."""
+        steps, commute, result = self.model.steps, self.model.hints.commute, 0
+        cost = steps[step].cost
+        for bit in set_bits(accesses):
+            slot, mode = divmod(bit, len(MODES))
+            for other_mode in CONFLICTS[mode]:
+                others = self.steps_by_access[slot, other_mode]
+                if cost is not None and slot == cost[0]:
+                    others -= sum(
+                        1 << k for k in set_bits(others) if commute(slot, steps[step], steps[k])
+                    )
+                result |= others
+        return result

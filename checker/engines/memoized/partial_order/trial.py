@@ -1,0 +1,131 @@
+"""Decide, in a paused search, whether partial-order reduction pays; if so, finish with it.
+
+Each stage costs more than the one before and can end the trial: stubborn sets of a few known
+states, a reduced search to the depth reached so far, and a complete one. All limits count states,
+so the decision is the same on every machine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.reference import PER_STATE_KINDS
+from roamcheck.checker.engines.stopping import is_outcome_decided
+from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Exploration, Progress, path_of
+from roamcheck.model.interface import Model
+
+from .reduced_search import enabled_steps, search_to_fixed_point
+from .stubborn import StubbornSets
+
+SAMPLE_STATES = 48
+MAX_EXPLORED_RATIO = 0.7  # of the sample's transitions
+MIN_GAIN = 4  # unreduced states per reduced state, up to the same depth
+# A state costs far more here than in the kernels, so only a large gain justifies a long search.
+STATES_PER_GAIN, MAX_REDUCED_STATES = 2_500, 200_000
+MAX_SHORTENING_STATES, SHORTENING_INTERVAL = 100_000, 1_000  # of the unreduced search
+
+
+def is_reducible(model: Model) -> bool:
+    """Return whether partial-order reduction preserves the model's verdicts.
+
+    Under a state constraint, a skipped order could be the only one that stays inside it. Guards
+    read slots outside the footprints, from which independence is derived.
+    """
+    if model.constraints or any(step.guards for step in model.steps):
+        return False
+    return model.declares_quiescence or not any(p.kind in LIVENESS_KINDS for p in model.properties)
+
+
+class ReductionTrial:
+    """A network search's milestone callback. If the reduction fails, `fallback` replaces it."""
+
+    def __init__(
+        self,
+        fallback: Callable[[MemoizedSearch], int | None],
+        observe: Callable[[Progress], None] | None,
+    ) -> None:
+        self.fallback, self.observe = fallback, observe
+        self.reduced: Exploration | None = None
+
+    def __call__(self, full: MemoizedSearch) -> int | None:
+        """Return the next milestone, or None to stop the unreduced search.
+
+        If it stops while `reduced` is None, the model reduces well but is too large for Python.
+        """
+        sets = stubborn_sets(full)
+        if (gain := estimate_gain(full, sets)) < MIN_GAIN:
+            full.on_milestone = self.fallback
+            return self.fallback(full)
+        limit = min(int(gain * STATES_PER_GAIN), full.max_states or MAX_REDUCED_STATES)
+        limit = min(limit, MAX_REDUCED_STATES)
+        result = search_to_fixed_point(full, sets, limit, full.max_depth, self.observe)
+        traced = [name for name, verdict in result.verdicts.items() if path_of(verdict)]
+        if result.interrupted or result.failed is not None:
+            self.reduced = result
+        elif result.complete or (full.first and is_outcome_decided(full.model, traced)):
+            self.reduced, full.on_milestone = result, self.shorten
+            return self.shorten(full)
+        return None
+
+    def shorten(self, full: MemoizedSearch) -> int | None:
+        """Let the unreduced search continue for a while, if it may find shorter traces."""
+        if len(full.states) < MAX_SHORTENING_STATES and self.not_shortest(full):
+            return len(full.states) + SHORTENING_INTERVAL
+        return None
+
+    def not_shortest(self, full: MemoizedSearch) -> frozenset[str]:
+        """Return the properties whose trace is not known to be a shortest one."""
+        assert self.reduced is not None
+        return frozenset(
+            prop.name
+            for prop in full.model.properties
+            if path_of(self.reduced.verdicts[prop.name]) and prop.name not in full.counterexamples
+            if prop.kind in PER_STATE_KINDS or not self.reduced.complete
+        )
+
+    def result(self, full: MemoizedSearch, unreduced: Exploration) -> Exploration:
+        """Return the reduced search's result, with the traces that the unreduced one has found."""
+        if self.reduced is None or unreduced.complete or unreduced.failed is not None:
+            return unreduced
+        shortest = {name: unreduced.verdicts[name] for name in full.counterexamples}
+        return replace(
+            self.reduced,
+            verdicts={**self.reduced.verdicts, **shortest},
+            not_shortest=self.not_shortest(full),
+            seconds=unreduced.seconds,
+            growth=unreduced.growth,
+        )
+
+
+def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
+    """Return an empty record of dependencies, for the properties that are still undecided."""
+    undecided = [prop for prop in full.model.properties if prop.name not in full.counterexamples]
+    predicates = [p for prop in undecided if prop.kind in PER_STATE_KINDS for p in prop.predicates]
+    return StubbornSets(full.model, full.values, predicates)
+
+
+def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
+    """Return the factor by which the reduction shrinks the levels that `full` has completed."""
+    if not prunes_sample(full, sets):
+        return 1
+    states, depth = full.levels[-1], len(full.levels) - 2
+    result = search_to_fixed_point(full, sets, states // MIN_GAIN + 1, depth)
+    if result.interrupted:
+        raise KeyboardInterrupt
+    return states / max(1, result.counts.states)
+
+
+def prunes_sample(full: MemoizedSearch, sets: StubbornSets) -> bool:
+    """Return whether stubborn sets postpone enough steps in evenly spaced, expanded states."""
+    expanded = full.levels[-2]
+    rows = full.states[: expanded : expanded // SAMPLE_STATES + 1]
+    sample = {row: enabled_steps(full, row) for row in rows}
+    for row, successors in sample.items():
+        sets.record(row, successors)
+    explored = enabled = 0
+    for row, successors in sample.items():
+        explored += sum(successors[step] != row for step in sets.select(row, successors))
+        enabled += sum(after != row for after in successors.values())
+    return explored < MAX_EXPLORED_RATIO * enabled

@@ -1,0 +1,98 @@
+"""Memoize predicates on rows of value ids, by the parts of the values that they read."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import Any
+
+from roamcheck.model.interface import Predicate, Projection, Slot, Value
+from roamcheck.nodes.violation import Violation
+
+MAX_RESULTS = 1 << 18  # memoized per predicate
+
+
+class ValueClasses(dict[int, int]):
+    """Maps value ids, on demand, to the equivalence classes of a projection, numbered from 0."""
+
+    def __init__(self, values: list[Value], projection: Projection | None) -> None:
+        self.interned, self.projection = values, projection
+        self.numbers: dict[Hashable, int] = {}
+
+    def __missing__(self, value_id: int) -> int:
+        key = value_id if self.projection is None else self.projection(self.interned[value_id])
+        number = self[value_id] = self.numbers.setdefault(key, len(self.numbers))
+        return number
+
+
+class ReadTracker:
+    """A view of a state that records which slots are read."""
+
+    def __init__(self, values: list[Value], row: Sequence[int]) -> None:
+        self.values, self.row = values, row
+        self.read_slots: set[Slot] = set()
+
+    def __getitem__(self, slot: Slot) -> Value:
+        self.read_slots.add(slot)
+        return self.values[self.row[slot]]
+
+
+class PredicateMemo:
+    """One predicate's results, keyed by the value classes of the slots in `columns`.
+
+    For a predicate that reads lazily, `columns` grows as evaluations read further slots.
+    """
+
+    def __init__(self, memos: PredicateMemos, predicate: Predicate) -> None:
+        self.values, self.predicate = memos.values, predicate
+        self.unread = {slot: memos.classes(slot, p) for slot, p in predicate.observed.items()}
+        self.columns: list[tuple[Slot, ValueClasses]] = []
+        self.results: dict[tuple[int, ...], bool] = {}
+        if not predicate.reads_lazily:
+            self.columns, self.unread = [*self.unread.items()], {}
+
+    def fails(self, row: Sequence[int]) -> bool:
+        """Return whether the state violates the predicate. Exceptions propagate."""
+        key = tuple([classes[row[slot]] for slot, classes in self.columns])
+        result = self.results.get(key)
+        if result is None:
+            result = self.compute(row)
+            if len(self.results) >= MAX_RESULTS:
+                self.results.clear()
+            self.results[key] = result  # if `columns` has grown, this key is too short to match
+        return result
+
+    def compute(self, row: Sequence[int]) -> bool:
+        """Evaluate the predicate, and add the slots that it newly reads to `columns`."""
+        if not self.predicate.reads_lazily:
+            return self.predicate.fails(self.arguments(row))
+        state: Any = ReadTracker(self.values, row)
+        result = self.predicate.fails(state)
+        for slot in sorted(state.read_slots & self.unread.keys()):
+            self.columns.append((slot, self.unread.pop(slot)))
+        return result
+
+    def violation(self, row: Sequence[int]) -> Violation | None:
+        """Return the violation, formatted from this state's own values, or None."""
+        return self.predicate.check(self.arguments(row)) if self.fails(row) else None
+
+    def arguments(self, row: Sequence[int]) -> tuple[Value, ...]:
+        return tuple([self.values[row[slot]] for slot in self.predicate.reads])
+
+
+class PredicateMemos:
+    """The memos of all predicates over one growing list of interned values."""
+
+    def __init__(self, values: list[Value]) -> None:
+        self.values = values
+        self._classes: dict[tuple[Slot, Projection | None], ValueClasses] = {}
+        self._memos: dict[int, PredicateMemo] = {}  # by address; a memo keeps its predicate alive
+
+    def __getitem__(self, predicate: Predicate) -> PredicateMemo:
+        memo = self._memos.get(id(predicate))
+        if memo is None:
+            memo = self._memos[id(predicate)] = PredicateMemo(self, predicate)
+        return memo
+
+    def classes(self, slot: Slot, projection: Projection | None) -> ValueClasses:
+        """Return the classes of a slot's values; predicates with one projection share them."""
+        return self._classes.setdefault((slot, projection), ValueClasses(self.values, projection))

@@ -1,0 +1,71 @@
+"""Continue a memoized search after its model has been rebuilt with a larger branch limit.
+
+The added steps are disabled in every state expanded so far, or the old limit would have been
+exceeded there. So the states and their order stay valid, and only the step indices change.
+"""
+
+from __future__ import annotations
+
+from array import array
+from contextlib import suppress
+from dataclasses import replace
+from time import monotonic
+
+from roamcheck.checker.verdicts.verdict import StepFailed
+from roamcheck.model.effects import BranchLimitExceeded
+from roamcheck.model.interface import Model
+
+from .engine import MemoizedSearch
+
+
+def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
+    """Keep the search for the rebuilt model, if a branch limit has ended it."""
+    model, i = search.model, search.failed_state
+    if not isinstance(failed.cause, BranchLimitExceeded):
+        return
+    if model.hints.learned is None or i is None:
+        return
+    if search.keeps_edges and any(step.guards for step in model.steps):
+        return  # a guard would also prune the added steps, and those edges are missing
+    with suppress(BranchLimitExceeded):  # state i will be expanded again
+        for step, after in search.transitions(search.states[i], bool(search.quiescent[i])):
+            search.fired[step] -= after is not None
+    model.hints.learned[MemoizedSearch] = search
+
+
+def resume_or_start(
+    model: Model, max_states: int | None, max_depth: int | None, first: bool
+) -> MemoizedSearch:
+    """Return the suspended search if it had the same task, or else a new one."""
+    search: MemoizedSearch | None = (model.hints.learned or {}).pop(MemoizedSearch, None)
+    if (
+        search is not None
+        and (search.max_states, search.max_depth, search.first) == (max_states, max_depth, first)
+        and task(search.model) == task(model)
+    ):
+        indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
+        moved = [indices.get((step.action, step.arguments), -1) for step in search.model.steps]
+        if len(indices) == len(model.steps) and -1 not in moved and moved == sorted(moved):
+            renumber_steps(search, model, moved)
+            return search
+    return MemoizedSearch(model, max_states, max_depth, first)
+
+
+def task(model: Model) -> tuple[object, ...]:
+    """Return a key for what is checked, which a rebuild that only adds steps leaves unchanged."""
+    parts = (*model.properties, *model.constraints, model.hints.symmetry)
+    return model.initial_states, *map(id, parts)
+
+
+def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> None:
+    """Switch the search to `model`, in which its step k has the index `moved[k]`."""
+    counts = zip(moved, search.fired, search.evaluated, strict=True)
+    search.index_steps(model)
+    search.classify_steps()
+    for step, fired, evaluated in counts:
+        search.fired[step], search.evaluated[step] = fired, evaluated
+    for steps in (search.arrival, search.graph.steps):
+        steps[:] = array(steps.typecode, map(moved.__getitem__, steps))
+    for name, path in search.counterexamples.items():
+        search.counterexamples[name] = replace(path, steps=tuple(moved[k] for k in path.steps))
+    search.began = monotonic()

@@ -1,0 +1,132 @@
+"""Canonical forms of states, as table lookups on interned (slot, value) pairs.
+
+A small group is enumerated, and the least image of a state is its canonical form. In a large one,
+the names are sorted by a signature that does not depend on the naming. Ties may then leave an
+orbit with several forms, which costs reduction but not soundness.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import cache, lru_cache
+from itertools import chain
+from math import factorial, prod
+from random import Random
+from threading import RLock
+from typing import Any
+
+from roamcheck.nodes.values.identity import identity
+
+from .orbits import require_small_orbit
+from .structure import Automorphism
+
+Row = tuple[int, ...]
+RECENT_ROWS = 1 << 16
+MAX_ENUMERATED = 36  # permutations
+SIGNATURE_BITS = 48  # so that sums fit in a machine word
+
+
+class Symmetry:
+    """A network's permutation group, acting on value ids. An id also determines its slot."""
+
+    def __init__(self, groups: Sequence[Sequence[str]], generators: Iterable[Automorphism]) -> None:
+        self.generators, self.names = [*generators], [*chain(*groups)]
+        self.is_enumerated = prod(factorial(len(group)) for group in groups) <= MAX_ENUMERATED
+        later_names = [name for group in groups for name in group[1:]]
+        # By name: the generator that swaps it with its predecessor, or -1 at the start of a group.
+        self.swap_before = [later_names.index(n) if n in later_names else -1 for n in self.names]
+        self.name_images = [
+            [self.names.index(each.swap(name)) for name in self.names] for each in self.generators
+        ]
+        self.words = self.spanning_tree() if self.is_enumerated else []
+        self.ids: dict[tuple[int, str], int] = {}
+        self.values: list[tuple[int, Any]] = []
+        self.swapped: list[list[int]] = []  # [id][generator]
+        self.permuted: list[list[int]] = []  # [id][permutation], if the group is enumerated
+        self.signatures: list[list[int]] = []  # [id][name], otherwise
+        self.random, self.lock = Random(0), RLock()
+
+    def spanning_tree(self) -> list[tuple[int, int]]:
+        """Return each permutation but the identity as (an earlier one, the generator to apply)."""
+        permutations, words = [[*range(len(self.names))]], []
+        for index, permutation in enumerate(permutations):  # the list grows during the loop
+            for generator, images in enumerate(self.name_images):
+                if (product := [images[name] for name in permutation]) not in permutations:
+                    permutations.append(product)
+                    words.append((index, generator))
+        return words
+
+    def intern(self, slot: int, value: Any) -> int:
+        """Return the id of a slot's value. A new value is added with its whole orbit."""
+        key = slot, identity(value)
+        if key not in self.ids:
+            with self.lock:
+                if key not in self.ids:
+                    self.add_orbit(slot, value)
+        return self.ids[key]
+
+    def add_orbit(self, slot: int, value: Any) -> None:
+        first = len(self.values)
+        ids, orbit, swapped = {(slot, identity(value)): first}, [(slot, value)], []
+        for source, member in orbit:  # the list grows during the loop
+            require_small_orbit(len(orbit))
+            targets = []
+            for generator in self.generators:
+                target, image = generator.slots[source], generator.value(source, member)
+                targets.append(ids.setdefault((target, identity(image)), first + len(orbit)))
+                if len(ids) > len(orbit):
+                    orbit.append((target, image))
+            swapped.append(targets)
+        self.values += orbit
+        self.swapped += swapped
+        if self.is_enumerated:
+            self.permuted += map(self.all_images, ids.values())
+        else:
+            self.add_signatures(range(first, len(self.values)))
+        self.ids |= ids
+
+    def all_images(self, value_id: int) -> list[int]:
+        images = [value_id]
+        for earlier, generator in self.words:
+            images.append(self.swapped[images[earlier]][generator])
+        return images
+
+    def add_signatures(self, orbit: range) -> None:
+        """Give each orbit of (value, name) pairs a random weight: the name's role in the value."""
+        signatures = self.signatures
+        signatures += ([0] * len(self.names) for _ in orbit)
+        for start in range(len(self.names)):
+            weight, stack = 1 + self.random.getrandbits(SIGNATURE_BITS), [(orbit[0], start)]
+            while stack:
+                value_id, name = stack.pop()
+                if not signatures[value_id][name]:
+                    signatures[value_id][name] = weight
+                    names = (images[name] for images in self.name_images)
+                    stack += zip(self.swapped[value_id], names, strict=True)
+
+    def canonical(self, ids: Sequence[int]) -> tuple[int, ...]:
+        """Return a key that two states share only if one is a renaming of the other."""
+        if self.is_enumerated:
+            return tuple(min(map(sorted, zip(*map(self.permuted.__getitem__, ids), strict=True))))
+        ranks = [*map(sum, zip(*map(self.signatures.__getitem__, ids), strict=True))]
+        for start in range(len(ranks)):  # insertion sort
+            name = start
+            while (generator := self.swap_before[name]) >= 0 and ranks[name - 1] > ranks[name]:
+                ranks[name - 1], ranks[name] = ranks[name], ranks[name - 1]
+                ids, name = [self.swapped[value_id][generator] for value_id in ids], name - 1
+        return tuple(sorted(ids))
+
+    def state_key(self, state: Sequence[Any]) -> tuple[int, ...]:
+        return self.canonical([self.intern(slot, value) for slot, value in enumerate(state)])
+
+    def representatives(self, values: Sequence[Any]) -> Callable[[Row], Row]:
+        """Return a function from indices into `values` to the first such row of their orbit."""
+        first_rows: dict[Row, Row] = {}
+        translate = cache(lambda slot, index: self.intern(slot, values[index]))
+
+        @lru_cache(RECENT_ROWS)
+        def representative(row: Row) -> Row:
+            ids = [*map(translate, range(len(row)), row)]
+            return first_rows.setdefault(self.canonical(ids), row)
+
+        return representative

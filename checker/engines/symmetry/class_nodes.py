@@ -1,0 +1,83 @@
+"""Swap node names in the snapshots and packets of class nodes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from roamcheck.model.classes.calls import NodeDefinition
+from roamcheck.model.classes.lowering import Lowering
+from roamcheck.model.classes.merging import MergedSnapshot
+from roamcheck.nodes.values.forms import RECORD_LENGTH, TUPLE, Form, Term, UnsupportedState
+from roamcheck.nodes.values.identity import canonical, is_same
+from roamcheck.nodes.values.thawing import thaw
+
+from .applicability import SymmetryUnavailable
+from .orbits import asymmetry
+from .renaming import Swap
+from .structure import UNIFORM_HINT
+
+
+class SnapshotRenamer:
+    """Renames a form, then thaws and freezes it so that its sets are in canonical order again."""
+
+    def __init__(self, lowering: Lowering) -> None:
+        self.nodes, self.merger = lowering.nodes, lowering.merger
+        self.images: dict[tuple[Swap, str], Any] = {}
+        # By node and class: the initial states' definitions, by their constructor's arguments.
+        self.definitions: dict[tuple[str, type], dict[bytes, NodeDefinition]] = {}
+        for states in self.nodes.initial_states:
+            for name, state in states.items():
+                by_arguments = self.definitions.setdefault((name, state.definition.kind), {})
+                by_arguments[canonical(state.definition.arguments)] = state.definition
+
+    def __call__(self, swap: Swap, value: Any) -> Any:
+        if (swap, value.digest) not in self.images:
+            image = self.rename(swap, value)
+            if not is_same(self.rename(swap, image), value):
+                raise SymmetryUnavailable(f"the names in {value!r} cannot be swapped reversibly")
+            self.images[swap, value.digest], self.images[swap, image.digest] = image, value
+        return self.images[swap, value.digest]
+
+    def rename(self, swap: Swap, value: Any) -> Any:
+        if not isinstance(value, MergedSnapshot):
+            return self.nodes.packer.pack(self.thaw(swap, value.form))
+        state = value.variants[0]
+        if not state.is_thawable:
+            raise SymmetryUnavailable(
+                f"{value.name} cannot be copied: it has a generator, an opaque object or `ignore`"
+            )
+        definition, node = self.counterpart(swap, state.definition), self.thaw(swap, state.form)
+        renamed = self.nodes.table.intern(definition, node, swap.timers(state.timers), None)
+        snapshot = self.merger.snapshot(renamed)
+        return snapshot.failed if value.has_failed else snapshot
+
+    def thaw(self, swap: Swap, form: Form) -> Any:
+        try:
+            return thaw(rename_terms(swap, form), self.nodes.references)
+        except UnsupportedState as error:
+            raise SymmetryUnavailable(f"a renamed value cannot be rebuilt: {error}") from None
+
+    def counterpart(self, swap: Swap, definition: NodeDefinition) -> NodeDefinition:
+        name, kind = swap(definition.name), definition.kind
+        candidates = self.definitions.get((name, kind))
+        if candidates is None:
+            example = f"{definition.name} is a {kind.__name__}, but {name} is not"
+            raise asymmetry(swap, example, UNIFORM_HINT)
+        first, *others = candidates.values()
+        return candidates.get(canonical(swap(definition.arguments)), first) if others else first
+
+
+def rename_terms(swap: Swap, terms: tuple[Term, ...]) -> tuple[Term, ...]:
+    return tuple([rename_term(swap, term) for term in terms])
+
+
+def rename_term(swap: Swap, term: Term) -> Term:
+    """Rename the strings in a term, but not its tags, class names or attribute names."""
+    if type(term) is not tuple:
+        return swap.names.get(term, term)
+    if term[0] == TUPLE:
+        return TUPLE, rename_terms(swap, term[1])
+    if len(term) != RECORD_LENGTH:
+        return term
+    style, kind, content, names, values = term
+    return style, kind, rename_terms(swap, content), names, rename_terms(swap, values)

@@ -1,0 +1,209 @@
+"""A compiler that verifies each call of a handler, query or function move on its whole orbit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.text import stable_str
+from roamcheck.model.network import Change
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.sends import FIFO, Note, Raised
+from roamcheck.nodes.values.identity import identity
+
+from .orbits import Equivariance, asymmetry, shortened
+from .renaming import ObjectRenamer, Swap
+from .structure import UNIFORM_HINT, Automorphism, move_text
+
+
+class SymmetricCompiler(NetworkCompiler):
+    """Builds the same steps as its base class. They raise ModelError at an asymmetry."""
+
+    def prepare(self, objects: ObjectRenamer | None) -> None:
+        """Verify the network's structure. This must precede the first call of a handler."""
+        self.groups = [[name for name in self.nodes if name in g] for g in self.net.symmetric]
+        swaps = [Swap(*pair, self.nodes, objects) for g in self.groups for pair in pairwise(g)]
+        self.automorphisms = {swap: Automorphism(self, swap) for swap in swaps}
+        self.handler_check, self.move_check = HandlerCheck(self), MoveCheck(self)
+        self.timer_check = QueryCheck(swaps, "timers", super().timers)
+        self.action_check = QueryCheck(swaps, "actions", super().actions)
+
+    def react(
+        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+    ) -> tuple[tuple[NodeState, Any], ...]:
+        call = Call(node_name, state.with_clocks(), event, arguments, connection)
+        self.handler_check.verify(call)
+        return super().react(node_name, state, event, *arguments, connection=connection)
+
+    def timers(self, state: Any) -> Mapping[str, float]:
+        self.timer_check.verify(state.with_clocks())
+        return super().timers(state)
+
+    def actions(self, state: Any) -> tuple[Any, ...]:
+        self.action_check.verify(state.with_clocks())
+        return super().actions(state)
+
+    def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
+        self.move_check.verify((move, argument))
+        return super().evaluate_move(move, argument)
+
+
+class Call(NamedTuple):
+    node: str
+    state: NodeState
+    event: str
+    arguments: tuple[Any, ...]
+    connection: int
+
+    def __str__(self) -> str:
+        arguments = ", ".join(map(show, self.arguments))
+        return f"{self.node}.{self.event}({arguments}) in {show(self.state.node)}"
+
+
+class HandlerCheck(Equivariance):
+    """Compares sets of outcomes, disregarding any order of sends that nothing can observe."""
+
+    def __init__(self, compiler: SymmetricCompiler) -> None:
+        super().__init__([*compiler.automorphisms])
+        self.compiler = compiler
+
+    def key(self, argument: Call) -> Hashable:
+        node, state, event, arguments, connection = argument
+        return node, identity(state), event, identity(arguments), connection
+
+    def rename(self, swap: Swap, argument: Call) -> Call:
+        node, state, event, arguments, connection = argument
+        arguments = (swap.timer(*arguments),) if event == "timeout" else swap(arguments)
+        return Call(swap(node), swap(state), event, arguments, connection)
+
+    def evaluate(self, argument: Call) -> Any:
+        node, state, event, arguments, connection = argument
+        try:
+            return NetworkCompiler.react(
+                self.compiler, node, state, event, *arguments, connection=connection
+            )
+        except HandlerError as error:
+            return error
+
+    def compare(self, swap: Swap, argument: Call, result: Any, image: Call, actual: Any) -> None:
+        if self.summary(image.node, result, swap) != self.summary(image.node, actual, unchanged):
+            example = f"{argument} {outcomes_text(result)}, but {image} {outcomes_text(actual)}"
+            raise asymmetry(swap, example)
+
+    def summary(self, node: str, outcomes: Any, rename: Callable[[Any], Any]) -> object:
+        if isinstance(outcomes, HandlerError):
+            return failure_key(outcomes)
+        return {
+            (identity(rename(state)), self.sends_key(node, sends, rename) if sends else None)
+            for state, sends in outcomes
+        }
+
+    def sends_key(self, node: str, sends: Sequence[Any], rename: Callable[[Any], Any]) -> Hashable:
+        for send in sends:
+            if type(send) is Raised:
+                return failure_key(send.error)
+        sends, compiler = rename(tuple(sends)), self.compiler
+        order = compiler.send_orders[node]
+        is_interleaved = order.observed and any(
+            type(send) is Note and send.to in compiler.monitors for send in sends
+        )
+        return identity(sends if is_interleaved or not sends[1:] else order.normalize(sends, True))
+
+
+class QueryCheck(Equivariance):
+    """Compares the timers or the actions of a node, in any order."""
+
+    def __init__(self, swaps: Sequence[Swap], name: str, query: Callable[[Any], Any]) -> None:
+        super().__init__(swaps)
+        self.name, self.query = name, query
+
+    def key(self, argument: NodeState) -> Hashable:
+        return identity(argument)
+
+    def rename(self, swap: Swap, argument: NodeState) -> Any:
+        return swap(argument)
+
+    def evaluate(self, argument: NodeState) -> Any:
+        try:
+            return self.query(argument)
+        except HandlerError as error:
+            return error
+
+    def compare(self, swap: Swap, argument: Any, result: Any, image: Any, actual: Any) -> None:
+        if isinstance(result, HandlerError) or isinstance(actual, HandlerError):
+            commutes = failure_key(result) == failure_key(actual)
+        elif self.name == "timers":
+            commutes = {swap.timer(name): time for name, time in result.items()} == dict(actual)
+        else:
+            commutes = {*map(identity, map(swap, result))} == {*map(identity, actual)}
+        if not commutes:
+            raise asymmetry(
+                swap,
+                f"{self.name}() of {show(argument.node)} {result_text(result)}, but that of"
+                f" {show(image.node)} {result_text(actual)}",
+            )
+
+
+class MoveCheck(Equivariance):
+    """Compares the change that a function move makes with that of its counterpart."""
+
+    def __init__(self, compiler: SymmetricCompiler) -> None:
+        super().__init__([*compiler.automorphisms])
+        self.compiler = compiler
+
+    def key(self, argument: Any) -> Hashable:
+        return id(argument[0]), identity(argument[1])
+
+    def rename(self, swap: Swap, argument: Any) -> Any:
+        return self.compiler.automorphisms[swap].functions[id(argument[0])], swap(argument[1])
+
+    def evaluate(self, argument: Any) -> Any:
+        return NetworkCompiler.evaluate_move(self.compiler, *argument)
+
+    def compare(self, swap: Swap, argument: Any, result: Any, image: Any, actual: Any) -> None:
+        if self.summary(swap(result)) != self.summary(actual):
+            first, second = (f"{move_text(move)}({show(v)})" for move, v in (argument, image))
+            example = f"the move {first} {result_text(result)}, but {second} {result_text(actual)}"
+            raise asymmetry(swap, example, UNIFORM_HINT)
+
+    def summary(self, change: Change | str) -> str | None:
+        if isinstance(change, str):
+            return None
+        if not (self.compiler.observers or self.compiler.policy.synchronous):
+            change = replace(change, tells=FIFO.normalize(change.tells, False))
+        return identity(change)
+
+
+def unchanged(value: Any) -> Any:
+    return value
+
+
+def failure_key(result: Any) -> tuple[Any, ...] | None:
+    """Return what tells exceptions apart in a report, or None for any other result."""
+    if not isinstance(result, HandlerError):
+        return None
+    return type(result.error), getattr(result, "place", None)
+
+
+def show(value: Any) -> str:
+    return shortened(repr(value) if isinstance(value, str) else stable_str(value))
+
+
+def result_text(result: Any) -> str:
+    if isinstance(result, HandlerError):
+        return f"raises {type(result.error).__name__}"
+    return f"returns {show(result)}"
+
+
+def outcomes_text(outcomes: Any) -> str:
+    if isinstance(outcomes, HandlerError):
+        return result_text(outcomes)
+    texts = (
+        f"gives {show(state.node)}" + (f" and sends {', '.join(map(show, sends))}" if sends else "")
+        for state, sends in outcomes
+    )
+    return shortened(" or ".join(texts)) or "returns LATER"

@@ -1,0 +1,74 @@
+"""Verify that a function commutes with a group, one orbit of inputs at a time."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Hashable, Sequence
+from typing import Any
+
+from roamcheck.nodes.errors import ModelError
+
+from .renaming import Swap
+
+MAX_ORBIT = 100_000
+MAX_VERIFIED = 2_000_000  # remembered inputs per function
+MAX_TEXT_LENGTH = 300
+SET_HINT = "keep collections of names in a frozenset, not a tuple or list, and do not order by name"
+
+
+def asymmetry(swap: Swap, example: str, hint: str = SET_HINT) -> ModelError:
+    return ModelError(f"symmetric: {swap} are not interchangeable: {example}; {hint}")
+
+
+def shortened(text: str) -> str:
+    return text if len(text) <= MAX_TEXT_LENGTH else text[:MAX_TEXT_LENGTH] + "…"
+
+
+def require_small_orbit(size: int) -> None:
+    if size > MAX_ORBIT:
+        raise ModelError(
+            f"symmetric: one value has more than {MAX_ORBIT:,} renamings, too many to verify;"
+            " split the group into smaller ones"
+        )
+
+
+class Equivariance(ABC):
+    """Checks f(swap(x)) == swap(f(x)) for all x in an orbit, which covers the whole group."""
+
+    def __init__(self, swaps: Sequence[Swap]) -> None:
+        self.swaps = swaps
+        self.verified: set[Hashable] = set()
+
+    @abstractmethod
+    def key(self, argument: Any) -> Hashable:
+        """Return the identity of an input."""
+
+    @abstractmethod
+    def rename(self, swap: Swap, argument: Any) -> Any:
+        """Return the image of an input."""
+
+    @abstractmethod
+    def evaluate(self, argument: Any) -> Any:
+        """Call the function."""
+
+    @abstractmethod
+    def compare(self, swap: Swap, argument: Any, result: Any, image: Any, actual: Any) -> None:
+        """Raise ModelError unless `actual`, the result for `image`, is the image of `result`."""
+
+    def verify(self, argument: Any) -> None:
+        """Check the orbit of an input, unless that has been done. Raises ModelError."""
+        if (key := self.key(argument)) in self.verified:
+            return
+        positions, orbit = {key: 0}, [(argument, self.evaluate(argument))]
+        for position, (member, result) in enumerate(orbit):  # the list grows during the loop
+            for swap in self.swaps:
+                image = self.rename(swap, member)
+                target = positions.setdefault(self.key(image), len(orbit))
+                if target == len(orbit):
+                    require_small_orbit(target)
+                    orbit.append((image, self.evaluate(image)))
+                if target >= position:  # a swap is its own inverse
+                    self.compare(swap, member, result, *orbit[target])
+        if len(self.verified) > MAX_VERIFIED:
+            self.verified.clear()
+        self.verified.update(positions)

@@ -1,0 +1,162 @@
+"""The action of a swap on a network's slots and moves, which must be invariant under it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from inspect import getclosurevars, isfunction
+from typing import Any
+
+from roamcheck.model.compiler.channels import append_unordered
+from roamcheck.model.compiler.faults.crashes import REMAINING as CRASHES
+from roamcheck.model.compiler.layout import BUDGET, ORIGIN, Origin, SlotName
+from roamcheck.model.compiler.network_layout import NetworkLayout, slot_label
+from roamcheck.model.compiler.text import stable_str
+from roamcheck.model.network import Move, Partition
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import identity, is_same
+
+from .applicability import SymmetryUnavailable
+from .orbits import asymmetry, shortened
+from .renaming import Swap
+
+UNIFORM_HINT = "treat all nodes of a group alike, or leave the special one out of it"
+
+
+class Automorphism:
+    """A swap, applied to whole states. Raises ModelError unless it maps the network to itself."""
+
+    def __init__(self, layout: NetworkLayout, swap: Swap) -> None:
+        self.layout, self.swap = layout, swap
+        self.functions: dict[int, Any] = {}  # by the address of a function move: its image
+        self.origins: dict[Origin, Origin] = {}
+        self.unordered = set() if layout.policy.is_fifo else {*layout.channels}
+        self.require_invariant_links()
+        net = layout.net
+        self.moves = self.match([m if isinstance(m, list | tuple) else [m] for m in net.moves])
+        for repeatable in (net.may, net.settles):
+            self.match([[move] for move in repeatable])
+        self.accounts = self.match_crash_budgets()
+        self.slots = [*map(self.slot_image, layout.names)]
+        self.match_initial_states()
+
+    def value(self, slot: int, value: Any) -> Any:
+        """Return the image of a slot's value, which belongs in `self.slots[slot]`."""
+        name = self.layout.names[slot]
+        if name == BUDGET:
+            return replace(value, moves=tuple(sorted(self.moves[move] for move in value.moves)))
+        if name == CRASHES:
+            return tuple(value[account] for account in self.accounts)
+        if name == ORIGIN:
+            return self.origins[value]
+        image = self.swap(value)
+        return append_unordered((), image) if name in self.unordered else image
+
+    def state(self, state: Sequence[Any]) -> tuple[Any, ...]:
+        """Return the image of a state. Its last slot, the origin, may be left out."""
+        return tuple(self.value(slot, state[slot]) for slot in self.slots[: len(state)])
+
+    def slot_image(self, name: SlotName) -> int:
+        is_tagged = isinstance(name, tuple) and len(name) != 2
+        image = (name[0], *self.swap(name[1:])) if is_tagged else self.swap(name)
+        if image not in self.layout.slot:
+            example = f"the network has {slot_label(name)}, but not {slot_label(image)}"
+            raise asymmetry(self.swap, example, UNIFORM_HINT)
+        return self.layout.slot[image]
+
+    def require_invariant_links(self) -> None:
+        links = {(u, v) for u, peers in self.layout.links.items() for v in peers}
+        for keyword, pairs in ("links", links), ("at_once", self.layout.policy.synchronous):
+            for pair in sorted(pairs):
+                if self.swap(pair) not in pairs:
+                    example = f"{keyword} has {pair}, but not {self.swap(pair)}"
+                    raise asymmetry(self.swap, example, UNIFORM_HINT)
+
+    def match_crash_budgets(self) -> list[int]:
+        """Return the permutation of the counters in the crash budget."""
+        crashes, swap = self.layout.net.crashes, self.swap
+        if not isinstance(crashes, Mapping):
+            return [0]
+        if len({crashes.get(name, 0) for name in swap.names}) > 1:
+            raise asymmetry(swap, f"crashes={dict(crashes)}", UNIFORM_HINT)
+        names = sorted(crashes)
+        return [names.index(swap(name) if crashes[name] else name) for name in names]
+
+    def match(self, sequences: Sequence[Sequence[Any]]) -> list[int]:
+        """Pair each sequence of moves with its image; return the permutation of all the moves."""
+        moves: list[Any] = []
+        starts: dict[Hashable, list[int]] = defaultdict(list)
+        for sequence in sequences:
+            starts[identity((*map(self.move_key, sequence),))].append(len(moves))
+            moves += sequence
+        permutation: list[int] = []
+        for sequence in sequences:
+            candidates = starts[identity(self.swap((*map(self.move_key, sequence),)))]
+            if not candidates:
+                text = ", then ".join(map(move_text, sequence))
+                raise asymmetry(self.swap, f"the move {text} has no counterpart", UNIFORM_HINT)
+            start = candidates.pop(0)
+            permutation += range(start, start + len(sequence))
+        for move, image in zip(moves, map(moves.__getitem__, permutation), strict=True):
+            if callable(move) and self.functions.setdefault(id(move), image) is not image:
+                raise SymmetryUnavailable(f"the move {move_text(move)} has several counterparts")
+        return permutation
+
+    def move_key(self, move: Any) -> Any:
+        """Describe a move. For a function this is a guess, which its calls then verify."""
+        if isinstance(move, Partition):
+            return frozenset(move.directions())
+        if isinstance(move, Move):
+            return move
+        slot = self.layout.move_input_slot(move)
+        names = [v for v in bound_values(move) if type(v) is str and v in self.layout.nodes]
+        return (slot if isinstance(slot, str) else None, *names)
+
+    def match_initial_states(self) -> None:
+        """Require that the states before `start` are invariant, and match their origins."""
+        names = [name for name in self.layout.names if name != ORIGIN]
+        states = [
+            (tuple(slots[name] for name in names), slots.get(ORIGIN, Origin(0)))
+            for slots in self.layout.states_before_start()
+        ]
+        origins = {identity(state): origin for state, origin in states}
+        for state, origin in states:
+            image = self.state(state)
+            if identity(image) not in origins:
+                raise self.initial_mismatch(state, image)
+            self.origins[origin] = origins[identity(image)]
+
+    def initial_mismatch(self, state: Sequence[Any], image: Sequence[Any]) -> Exception:
+        slot = [*map(is_same, state, image)].index(False)
+        name, source = (slot_label(self.layout.names[s]) for s in (slot, self.slots[slot]))
+        actual, renamed = (
+            value.node if isinstance(value, NodeState) else value
+            for value in (state[slot], image[slot])
+        )
+        if hasattr(actual, "variants") and hasattr(renamed, "variants"):
+            first, second = actual.variants[0], renamed.variants[0]
+            if first.unordered_digest == second.unordered_digest:
+                return SymmetryUnavailable(
+                    f"a handler or a property of `net` can see the order of the dicts in {name}"
+                )
+        example = (
+            f"{name} starts as {shortened(stable_str(actual))}, but swapping the names in"
+            f" {source} gives {shortened(stable_str(renamed))}"
+        )
+        return asymmetry(self.swap, example)
+
+
+def bound_values(function: Any) -> list[Any]:
+    """Return what a partial application, default arguments or a closure supply to a function."""
+    if isinstance(function, partial):
+        return [*function.args, *function.keywords.values(), *bound_values(function.func)]
+    if not isfunction(function):
+        return [*getattr(getattr(function, "__self__", function), "__dict__", {}).values()]
+    defaults = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
+    return [*defaults, *getclosurevars(function).nonlocals.values()]
+
+
+def move_text(move: Any) -> str:
+    return getattr(getattr(move, "func", move), "__name__", None) or stable_str(move)

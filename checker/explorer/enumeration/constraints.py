@@ -1,0 +1,370 @@
+"""A recursive-descent parser that translates `--where` expressions to Z3 constraints.
+
+Example: "two migrations concurrent and the moving broker has a child". Phrases are combined with
+`not`, `and` and `or`, in decreasing precedence, and grouped with parentheses. Each `_parse_*`
+function returns a constraint and the unparsed rest of its input.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import partial
+from itertools import combinations
+from typing import TYPE_CHECKING
+
+import z3
+
+from roamcheck.nodes.errors import UsageError
+
+from .space import (
+    CLIENT_MOVE,
+    DURABLE,
+    LINK_DOWN,
+    LINK_UP,
+    MERGE,
+    MIGRATE,
+    NONE,
+    PUBLISHER_MOVE,
+    VOLATILE,
+    Action,
+)
+
+if TYPE_CHECKING:
+    from .generator import ScenarioEncoding
+
+Constraint = Callable[["ScenarioEncoding"], z3.BoolRef]
+PhraseBuilder = Callable[["ScenarioEncoding", re.Match[str]], z3.BoolRef]
+# (index of a move or publication, formula that is true if it has the requested kind)
+Units = list[tuple[int, z3.BoolRef]]
+
+
+class PhraseError(UsageError):
+    """A `--where` expression cannot be parsed."""
+
+
+KINDS: dict[str, tuple[int, ...]] = {  # plurals are accepted too
+    "client move": (CLIENT_MOVE, PUBLISHER_MOVE),
+    "subscriber move": (CLIENT_MOVE,),
+    "publisher move": (PUBLISHER_MOVE,),
+    "broker migration": (MIGRATE,),
+    "migration": (MIGRATE,),
+    "partition": (LINK_DOWN,),
+    "link failure": (LINK_DOWN,),
+    "link change": (LINK_DOWN, LINK_UP),
+    "merge": (MERGE,),
+    "durable crash": (DURABLE,),
+    "volatile crash": (VOLATILE,),
+    "crash": (DURABLE, VOLATILE),
+    "publication": (),
+    "move": (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE, PUBLISHER_MOVE, LINK_UP),
+}
+NUMBERS = {"no": 0, "one": 1, "two": 2, "three": 3, "four": 4, "five": 5}
+PHRASES = (
+    "[no|one|two|…|at least N|at most N] KIND",
+    "two KIND concurrent",
+    "a KIND after|before|concurrent with a KIND",
+    "everything concurrent",
+    "everything in a row",
+    "the moving broker has a child|has no child|is next to the leader",
+    "the same broker moves twice",
+    "publisher|subscriber inside|outside the moving branch",
+    "publisher|subscriber at the leader|a leaf|the moving broker",
+    "publisher and subscriber at the same broker|at different brokers",
+    "the subscriber returns",
+    "an event matches",
+)
+_KIND = "(" + "|".join(sorted(KINDS, key=len, reverse=True)) + ")(?:s|es)?"
+_RULES: list[tuple[re.Pattern[str], PhraseBuilder]] = []
+
+
+def _rule(pattern: str) -> Callable[[PhraseBuilder], PhraseBuilder]:
+    """Register a constraint builder for the phrase `pattern`, in which KIND matches a kind of
+    move.
+    """
+
+    def register(build: PhraseBuilder) -> PhraseBuilder:
+        _RULES.append((re.compile(pattern.replace("KIND", _KIND) + r"(?![\w-])"), build))
+        return build
+
+    return register
+
+
+def parse_constraint(text: str) -> Constraint:
+    """Parse a `--where` expression. Raises PhraseError."""
+    normalized = " ".join(text.split()).lower()
+    parsed, rest = _parse_or(normalized)
+    if rest:
+        raise PhraseError(
+            f"--where {text!r}: cannot parse {rest!r}; expected these phrases, combined with"
+            f" and/or/not: {'; '.join(PHRASES)}"
+        )
+    return parsed
+
+
+# ---- and, or, not --------------------------------------------------------------------------------
+
+
+def _parse_or(text: str) -> tuple[Constraint, str]:
+    left, rest = _parse_and(text)
+    while rest.startswith("or "):
+        right, rest = _parse_and(rest[3:])
+        left = _combine(z3.Or, left, right)
+    return left, rest
+
+
+def _parse_and(text: str) -> tuple[Constraint, str]:
+    left, rest = _parse_atom(text)
+    while rest.startswith("and "):
+        right, rest = _parse_atom(rest[4:])
+        left = _combine(z3.And, left, right)
+    return left, rest
+
+
+def _combine(
+    operator: Callable[..., z3.BoolRef], left: Constraint, right: Constraint
+) -> Constraint:
+    return lambda problem: operator(left(problem), right(problem))
+
+
+def _parse_atom(text: str) -> tuple[Constraint, str]:
+    if text.startswith("not "):
+        inner, rest = _parse_atom(text[4:])
+        return lambda problem: z3.Not(inner(problem)), rest
+    if text.startswith("("):
+        inner, rest = _parse_or(text[1:].lstrip())
+        if not rest.startswith(")"):
+            raise PhraseError(f"--where: expected ')', got {repr(rest) if rest else 'the end'}")
+        return inner, rest[1:].lstrip()
+    for pattern, build in _RULES:
+        if match := pattern.match(text):
+            return _bind_match(build, match), text[match.end() :].lstrip()
+    raise PhraseError(
+        f"--where: cannot parse {text!r}; expected these phrases, combined with and/or/not:"
+        f" {'; '.join(PHRASES)}"
+    )
+
+
+def _bind_match(build: PhraseBuilder, match: re.Match[str]) -> Constraint:
+    return lambda problem: build(problem, match)
+
+
+# ---- counts and ordering -------------------------------------------------------------------------
+
+
+def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
+    """Return each move or publication with the condition under which it has this kind."""
+    if kind == "publication":
+        return [(problem.size.moves + e, z3.BoolVal(True)) for e in range(problem.size.events)]
+    return [
+        (k, problem.move_matches(k, lambda action: action[0] in KINDS[kind]))
+        for k in range(problem.size.moves)
+    ]
+
+
+@_rule(
+    "(?P<least>at least |at most |)(?P<number>no|one|two|three|four|five|[0-9]+) KIND(?P<how>"
+    " concurrent| in a row|)"
+)
+def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula for a phrase that counts actions, such as "two migrations concurrent"."""
+    numeral = match["number"]
+    number, candidates = (
+        NUMBERS[numeral] if numeral in NUMBERS else int(numeral),
+        units_of_kind(problem, match[3]),
+    )
+    if match["how"]:
+        return z3.Or(
+            *(
+                z3.And(
+                    *(has_kind for _, has_kind in subset),
+                    *(
+                        _pair_constraint(problem, i, j, match["how"])
+                        for (i, _), (j, _) in combinations(subset, 2)
+                    ),
+                )
+                for subset in combinations(candidates, number)
+            )
+        )
+    literals = [(has_kind, 1) for _, has_kind in candidates]
+    if not literals:
+        return z3.BoolVal(number == 0 or match["least"] == "at most ")
+    count = {"": z3.PbEq, "at least ": z3.PbGe, "at most ": z3.PbLe}[match["least"]]
+    return count(literals, number)
+
+
+def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -> z3.BoolRef:
+    return (
+        problem.concurrent(i, j) if relation == " concurrent" else z3.Not(problem.concurrent(i, j))
+    )
+
+
+@_rule("an? KIND (?P<how>after|before|concurrent with) an? (?:other )?KIND")
+def _order_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: an action of one kind is before, after or concurrent with another."""
+    left, right = units_of_kind(problem, match[1]), units_of_kind(problem, match[3])
+    order = {
+        "after": lambda i, j: problem.precedes(j, i),
+        "before": problem.precedes,
+        "concurrent with": problem.concurrent,
+    }[match["how"]]
+    return z3.Or(*(z3.And(a, b, order(i, j)) for i, a in left for j, b in right if i != j))
+
+
+@_rule("(?:at least )?an? KIND")
+def _exists_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    return z3.Or(*(has_kind for _, has_kind in units_of_kind(problem, match[1])))
+
+
+@_rule("everything (?P<how>concurrent|in a row)")
+def _all_pairs_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    return z3.And(*(_pair_constraint(problem, i, j, f" {match['how']}") for i, j in problem.order))
+
+
+# ---- placement -----------------------------------------------------------------------------------
+
+
+def _any_moving_broker(problem: ScenarioEncoding, predicate: Callable[[int], bool]) -> z3.BoolRef:
+    """Return the formula: some broker that satisfies `predicate` migrates or merges."""
+    return z3.Or(
+        *(
+            problem.move_matches(k, lambda action: _is_broker_move(action) and predicate(action[1]))
+            for k in range(problem.size.moves)
+        )
+    )
+
+
+def _is_broker_move(action: Action) -> bool:
+    return action[0] in (MIGRATE, MERGE)
+
+
+def _client_placements(problem: ScenarioEncoding, role: str) -> list[list[tuple[int, z3.BoolRef]]]:
+    """Return, for each client with this role, the (broker, literal) pairs of its initial
+    position.
+    """
+    if role == "publisher":
+        return [[*choice.items()] for choice in problem.publishers]
+    return [
+        [(broker, literal) for (broker, _), literal in choice.items()]
+        for choice in problem.subscribers
+    ]
+
+
+@_rule("the moving broker (?P<how>has a child|has no child|is a leaf|is next to the leader)")
+def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: a broker that migrates or merges starts at the tree position that the
+    phrase describes, such as "has a child".
+    """
+
+    def predicate(b: int) -> bool:
+        if match["how"] == "is next to the leader":
+            return problem.parents[b] != NONE and problem.parents[problem.parents[b]] == NONE
+        return (len(problem.branch(b)) > 1) == (match["how"] == "has a child")
+
+    return _any_moving_broker(problem, predicate)
+
+
+@_rule("the same broker moves twice")
+def _broker_moves_twice(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    brokers, pairs = range(problem.size.brokers), [*combinations(range(problem.size.moves), 2)]
+
+    def moved(k: int, b: int) -> z3.BoolRef:
+        return problem.move_matches(k, lambda action: _is_broker_move(action) and action[1] == b)
+
+    return z3.Or(*(z3.And(moved(i, b), moved(j, b)) for b in brokers for i, j in pairs))
+
+
+@_rule("(?:the |a )?(?P<who>publisher|subscriber) (?P<how>inside|outside) the moving branch")
+def _client_in_moving_branch(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: a client starts inside (or outside) the subtree of a moving broker."""
+
+    def is_on_requested_side(home: int, b: int) -> bool:
+        return (home in problem.branch(b)) == (match["how"] == "inside")
+
+    return z3.Or(
+        *(
+            z3.And(literal, _any_moving_broker(problem, partial(is_on_requested_side, home)))
+            for placements in _client_placements(problem, match["who"])
+            for home, literal in placements
+        )
+    )
+
+
+@_rule(
+    "(?:the |a )?(?P<who>publisher|subscriber) at (?P<where>the leader|a leaf|the moving broker)"
+)
+def _client_position(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: a client starts at the moving broker, a leader or a leaf, as the phrase
+    says.
+    """
+
+    def has_position(home: int) -> z3.BoolRef:
+        if match["where"] == "the moving broker":
+            return _any_moving_broker(problem, lambda b: b == home)
+        matches = (
+            problem.parents[home] == NONE
+            if match["where"] == "the leader"
+            else home not in problem.parents
+        )
+        return z3.BoolVal(matches)
+
+    return z3.Or(
+        *(
+            z3.And(literal, has_position(home))
+            for placements in _client_placements(problem, match["who"])
+            for home, literal in placements
+        )
+    )
+
+
+@_rule(
+    "(?:the |a )?publisher and (?:the |a )?subscriber at (?P<how>the same broker|different brokers)"
+)
+def _clients_colocated(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    same = match["how"] == "the same broker"
+    pairs = [
+        (p, s)
+        for p in _client_placements(problem, "publisher")
+        for s in _client_placements(problem, "subscriber")
+    ]
+    return z3.Or(
+        *(
+            z3.And(at_p, at_s)
+            for p, s in pairs
+            for b, at_p in p
+            for c, at_s in s
+            if (b == c) == same
+        )
+    )
+
+
+@_rule("(?:the |a )?subscriber returns")
+def _subscriber_returns(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: some subscriber moves to its initial broker."""
+    return z3.Or(
+        *(
+            z3.And(at, literal)
+            for choice in problem.moves
+            for action, literal in choice.items()
+            if action[0] == CLIENT_MOVE
+            for (broker, _), at in problem.subscribers[action[1]].items()
+            if broker == action[2]
+        )
+    )
+
+
+@_rule("an event matches")
+def _event_matches(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: some event matches some subscriber's filter."""
+    pairs = [
+        (subscription, event) for subscription in problem.subscribers for event in problem.events
+    ]
+    return z3.Or(
+        *(
+            z3.And(subscription[s], event[e])
+            for subscription, event in pairs
+            for s in subscription
+            for e in event
+            if s[1] == e[1]
+        )
+    )

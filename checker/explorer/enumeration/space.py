@@ -1,0 +1,373 @@
+"""The space of bounded scenarios: bounds, candidates and their canonical forms.
+
+Two scenarios are isomorphic if they differ only in the names of brokers, clients, filters, events
+and moves. The lexicographically least member of each class is its canonical form.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from functools import cache
+from itertools import combinations, permutations, product
+from typing import TYPE_CHECKING
+
+from roamcheck.nodes.errors import UsageError
+
+if TYPE_CHECKING:
+    import networkx as nx
+
+    from roamcheck.model.scenario import Move, Scenario
+
+NONE = -1
+# Every move has a subject. All but crashes also have a target: the destination, or the other end of
+# the link.
+KINDS = (
+    "client-move",
+    "link-down",
+    "migrate",
+    "merge",
+    "crash-durable",
+    "crash-volatile",
+    "publisher-move",
+    "link-up",
+)
+(
+    CLIENT_MOVE,
+    LINK_DOWN,
+    MIGRATE,
+    MERGE,
+    DURABLE,
+    VOLATILE,
+    PUBLISHER_MOVE,
+    LINK_UP,
+) = range(len(KINDS))
+# Publishers move only if --kinds requests it.
+DEFAULT_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
+# A heartbeat overlay migrates and merges by itself. These are its allowed and its default kinds.
+HEARTBEAT_KINDS = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
+LINK_KINDS = (LINK_DOWN, LINK_UP)
+Action = tuple[int, int, int]  # kind, subject, target or NONE
+# Each broker's next hop towards its leader, or NONE for a leader. Parents precede their children,
+# except in heartbeat overlays, where names determine the leader.
+Parents = tuple[int, ...]
+Radio = tuple[tuple[int, int], ...]  # pairs of brokers in radio range
+
+
+class BoundsError(UsageError):
+    """The enumeration bounds are inconsistent, too large or unsatisfiable."""
+
+
+@dataclass(frozen=True, slots=True)
+class Size:
+    """The dimensions of a scenario."""
+
+    brokers: int = 3
+    components: int = 1
+    subscribers: int = 1
+    publishers: int = 1
+    filters: int = 1
+    events: int = 1  # each is published once
+    moves: int = 1  # besides the publications
+
+    @property
+    def units(self) -> int:
+        """The number of moves and publications, which are the elements of the partial order."""
+        return self.moves + self.events
+
+
+@dataclass(frozen=True, slots=True)
+class Bounds:
+    """The sizes and kinds of moves to enumerate."""
+
+    sizes: tuple[Size, ...]
+    kinds: tuple[int, ...] = DEFAULT_KINDS
+    rooted: bool = True  # False: overlays that differ only in their leader are isomorphic
+    ordered: bool = True  # False: all moves are concurrent
+    heartbeats: bool = False  # whether the brokers build the overlay from heartbeats
+
+    def __post_init__(self) -> None:
+        for kind in self.kinds:
+            if kind not in (
+                *(HEARTBEAT_KINDS if self.heartbeats else DEFAULT_KINDS),
+                PUBLISHER_MOVE,
+            ):
+                raise BoundsError(
+                    f"--kinds {KINDS[kind]}: "
+                    + (
+                        (
+                            "not available with --overlay heartbeat, where brokers migrate and"
+                            " merge by themselves; use link-up and link-down"
+                        )
+                        if self.heartbeats
+                        else "needs --overlay heartbeat; otherwise use migrate or merge"
+                    )
+                )
+        if not self.rooted and {MIGRATE, MERGE} & {*self.kinds}:
+            raise BoundsError(
+                "--leaders one: migrations and merges depend on the leader; use --leaders"
+                " each, or remove them from --kinds"
+            )
+        for size in self.sizes:
+            if size.components > size.brokers:
+                raise BoundsError(
+                    f"--components must be at most --brokers: {size.brokers} brokers cannot"
+                    f" form {size.components} components"
+                )
+            if size.publishers > size.events:
+                raise BoundsError(
+                    f"--publishers must be at most --events ({size.events}), got"
+                    f" {size.publishers}: each publisher needs an event"
+                )
+            if size.filters > size.subscribers + size.events:
+                raise BoundsError(
+                    "--filters must be at most --subscribers plus --events"
+                    f" ({size.subscribers + size.events}), got {size.filters}: every filter"
+                    " must be used"
+                )
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """A scenario with indices in place of names.
+
+    `before` is a strict partial order on the *units*: the moves, followed by the publications.
+    """
+
+    size: Size
+    parents: Parents
+    subscribers: tuple[tuple[int, int], ...]  # broker, filter
+    publishers: tuple[int, ...]  # broker
+    events: tuple[tuple[int, int], ...]  # publisher, filter
+    moves: tuple[Action, ...]
+    before: tuple[tuple[int, int], ...]
+    radio: Radio | None = None  # only for heartbeat overlays
+
+
+# ---- canonical form ------------------------------------------------------------------------------
+
+
+def overlay_graph(parents: Parents, rooted: bool) -> nx.Graph[int]:
+    """Return the overlay as a graph. With `rooted`, the leaders are labelled."""
+    import networkx as nx  # slow to import, and seldom needed
+
+    graph: nx.Graph[int] = nx.Graph()
+    graph.add_nodes_from(
+        (b, {"leads": rooted and parent == NONE}) for b, parent in enumerate(parents)
+    )
+    graph.add_edges_from((b, parent) for b, parent in enumerate(parents) if parent != NONE)
+    return graph
+
+
+def are_isomorphic(left: nx.Graph[int], right: nx.Graph[int]) -> bool:
+    """Return whether two overlays are equal up to renaming brokers."""
+    import networkx as nx
+
+    return nx.is_isomorphic(
+        left, right, node_match=nx.algorithms.isomorphism.categorical_node_match("leads", False)
+    )
+
+
+@cache
+def automorphisms(parents: Parents, rooted: bool) -> tuple[tuple[int, ...], ...]:
+    """Return the permutations of the brokers that preserve the overlay."""
+    import networkx as nx
+
+    graph = overlay_graph(parents, rooted)
+    node_match = nx.algorithms.isomorphism.categorical_node_match("leads", False)
+    matcher = nx.algorithms.isomorphism.GraphMatcher(graph, graph, node_match=node_match)
+    return tuple(
+        tuple(renaming[b] for b in range(len(parents))) for renaming in matcher.isomorphisms_iter()
+    )
+
+
+def renamed_action(
+    action: Action,
+    brokers: tuple[int, ...],
+    subscribers: tuple[int, ...],
+    publishers: tuple[int, ...],
+) -> Action:
+    """Apply a renaming of brokers and clients to a move. The ends of a link are sorted."""
+    kind, x, y = action
+    if kind in (CLIENT_MOVE, PUBLISHER_MOVE):
+        return kind, (subscribers if kind == CLIENT_MOVE else publishers)[x], brokers[y]
+    x, y = brokers[x], NONE if y == NONE else brokers[y]
+    return (kind, min(x, y), max(x, y)) if kind in (LINK_DOWN, LINK_UP) else (kind, x, y)
+
+
+Placements = tuple[tuple[tuple[int, int], ...], tuple[int, ...], tuple[tuple[int, int], ...]]
+Renaming = tuple[tuple[int, ...], ...]  # of brokers, subscribers, publishers, filters and events
+
+
+def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
+    """Apply a renaming to the candidate's subscribers, publishers and events."""
+    brokers, subscribers, publishers, filters, events = renaming
+    new_subscribers, new_publishers, new_events = (
+        [(0, 0)] * len(candidate.subscribers),
+        [0] * len(candidate.publishers),
+        [(0, 0)] * len(candidate.events),
+    )
+    for s, (broker, topic) in enumerate(candidate.subscribers):
+        new_subscribers[subscribers[s]] = brokers[broker], filters[topic]
+    for p, broker in enumerate(candidate.publishers):
+        new_publishers[publishers[p]] = brokers[broker]
+    for e, (publisher, topic) in enumerate(candidate.events):
+        new_events[events[e]] = publishers[publisher], filters[topic]
+    return tuple(new_subscribers), tuple(new_publishers), tuple(new_events)
+
+
+def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | None:
+    """Return the renamings that leave the placement of clients and events unchanged, or None if one
+    makes it lexicographically smaller. With `rooted`, tree roots must map to roots.
+    """
+    size, original = candidate.size, (candidate.subscribers, candidate.publishers, candidate.events)
+    counts = (size.subscribers, size.publishers, size.filters, size.events)
+    symmetries = []
+    # Heartbeat overlays elect leaders by name, so their brokers are not interchangeable.
+    broker_renamings = (
+        automorphisms(candidate.parents, rooted)
+        if candidate.radio is None
+        else (tuple(range(size.brokers)),)
+    )
+    for renaming in product(broker_renamings, *(permutations(range(n)) for n in counts)):
+        renamed = renamed_placements(candidate, renaming)
+        if renamed < original:
+            return None
+        if renamed == original:
+            symmetries.append(renaming)
+    return tuple(symmetries)
+
+
+def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool:
+    """Return whether the moves and their order are lexicographically least under `symmetries`."""
+    moves = range(len(candidate.moves))
+    order = sorted(candidate.before)
+    for renaming in symmetries:
+        renamed = [
+            renamed_action(move, renaming[0], renaming[1], renaming[2]) for move in candidate.moves
+        ]
+        ranked = sorted(renamed)
+        if tuple(ranked) > candidate.moves:
+            continue
+        if tuple(ranked) < candidate.moves:
+            return False
+        for ranks in _sorting_permutations(renamed, ranked):
+            position = [ranks[k] for k in moves] + [len(moves) + e for e in renaming[4]]
+            if sorted((position[i], position[j]) for i, j in candidate.before) < order:
+                return False
+    return True
+
+
+def _sorting_permutations(moves: list[Action], ranked: list[Action]) -> Iterator[tuple[int, ...]]:
+    """Yield each permutation that sorts `moves`; equal moves allow more than one."""
+    for ranks in permutations(range(len(moves))):
+        if all(ranked[rank] == move for rank, move in zip(ranks, moves, strict=True)):
+            yield ranks
+
+
+# ---- conversion to scenarios ---------------------------------------------------------------------
+
+
+def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "") -> Scenario:
+    """Convert a candidate to a scenario, keeping the transitive reduction of its order."""
+    from roamcheck.model.scenario import Event, Heartbeats, Move, Publisher, Scenario, Subscriber
+    from roamcheck.spec.filters import parse_filter
+
+    brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
+    units = [_scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
+    units += [
+        (Move(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
+        for e in range(candidate.size.events)
+    ]
+    direct = [
+        (i, j)
+        for i, j in candidate.before
+        if not any(
+            (i, k) in candidate.before and (k, j) in candidate.before for k in range(len(units))
+        )
+    ]
+    moves: list[Move] = []
+    for j, unit in enumerate(units):
+        after = tuple(units[i][-1].id for i in range(len(units)) if (i, j) in direct)
+        moves += [replace(unit[0], after=after), *unit[1:]]
+    return Scenario(
+        name=name,
+        title=title,
+        brokers=tuple(brokers),
+        leaders=tuple(brokers[b] for b, parent in enumerate(candidate.parents) if parent == NONE),
+        links=tuple(
+            (brokers[parent], brokers[b])
+            for b, parent in enumerate(candidate.parents)
+            if parent != NONE
+        ),
+        overlay=None
+        if candidate.radio is None
+        else Heartbeats(tuple((brokers[u], brokers[v]) for u, v in candidate.radio)),
+        filters=tuple(
+            (f"f{f + 1}", parse_filter({"topic": f"t{f + 1}"}))
+            for f in range(candidate.size.filters)
+        ),
+        subscribers=tuple(
+            Subscriber(f"s{s + 1}", brokers[b], (f"f{f + 1}",))
+            for s, (b, f) in enumerate(candidate.subscribers)
+        ),
+        publishers=tuple(
+            Publisher(f"p{p + 1}", brokers[b]) for p, b in enumerate(candidate.publishers)
+        ),
+        events=tuple(
+            Event(f"e{e + 1}", f"p{p + 1}", (("topic", f"t{f + 1}"),))
+            for e, (p, f) in enumerate(candidate.events)
+        ),
+        moves=tuple(moves),
+    )
+
+
+def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Move, ...]:
+    """Convert an index-encoded action to scenario moves. Moving a client takes two: detach and
+    attach.
+    """
+    from roamcheck.model.scenario import Move
+
+    kind, x, y = action
+    name = f"move-{number + 1}"
+    if kind == CLIENT_MOVE:
+        leaves = f"{name}-leaves"
+        return Move(leaves, "detach", subscriber=f"s{x + 1}"), Move(
+            name, "attach", (leaves,), subscriber=f"s{x + 1}", to=brokers[y]
+        )
+    if kind == PUBLISHER_MOVE:
+        leaves = f"{name}-leaves"
+        return Move(leaves, "detach", publisher=f"p{x + 1}"), Move(
+            name, "attach", (leaves,), publisher=f"p{x + 1}", to=brokers[y]
+        )
+    if kind in (LINK_DOWN, LINK_UP):
+        return (Move(name, KINDS[kind], link=(brokers[x], brokers[y])),)
+    if kind in (MIGRATE, MERGE):
+        return (Move(name, KINDS[kind], broker=brokers[x], to=brokers[y]),)
+    return (
+        Move(name, "crash", broker=brokers[x], state="durable" if kind == DURABLE else "volatile"),
+    )
+
+
+def is_feasible(candidate: Candidate) -> bool:
+    """Return whether some execution fires all moves of the candidate."""
+    from .feasibility import all_moves_fire
+
+    return all_moves_fire(to_scenario(candidate))
+
+
+def actions(size: Size, kinds: tuple[int, ...]) -> tuple[Action, ...]:
+    """Return all moves of the given kinds, sorted, whether or not they can fire."""
+    brokers, result = range(size.brokers), []
+    for kind in kinds:
+        if kind == CLIENT_MOVE:
+            result += [(kind, s, b) for s in range(size.subscribers) for b in brokers]
+        elif kind == PUBLISHER_MOVE:
+            result += [(kind, p, b) for p in range(size.publishers) for b in brokers]
+        elif kind in (LINK_DOWN, LINK_UP):
+            result += [(kind, u, v) for u, v in combinations(brokers, 2)]
+        elif kind in (MIGRATE, MERGE):
+            result += [(kind, u, v) for u, v in permutations(brokers, 2)]
+        else:
+            result += [(kind, b, NONE) for b in brokers]
+    return tuple(sorted(result))

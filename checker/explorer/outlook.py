@@ -1,0 +1,169 @@
+"""Look ahead from a state: can a property still be violated, and can it still be satisfied?
+
+A bounded breadth-first search answers both. `explore` marks each next step with the result, and
+trace pages use it to find the step after which a violation is unavoidable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+import networkx as nx
+
+from roamcheck.checker.engines import auto
+from roamcheck.checker.verdicts.verdict import Holds, Violated
+from roamcheck.model.interface import Model, Property, PropertyKind, State
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.violation import Violation
+
+from .sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
+from .sampling.monitor import final_cycle
+
+MAX_STATES = 3_000  # per look-ahead
+SUPPORTED_KINDS = (
+    PropertyKind.EVERY_STATE,
+    PropertyKind.QUIESCENT,
+    PropertyKind.RUN,
+    PropertyKind.EVENTUALLY_ALWAYS,
+)
+LIVENESS_KINDS = (PropertyKind.RUN, PropertyKind.EVENTUALLY_ALWAYS)
+
+
+@dataclass(frozen=True, slots=True)
+class Outlook:
+    """A summary of all executions that continue from a state."""
+
+    violation_distance: int | None  # steps to the nearest violation, or None if there is none
+    can_succeed: bool  # some execution becomes quiescent or cycles without a violation
+    has_cycle: bool = False
+    is_bounded: bool = False  # some execution leaves the state constraint
+
+    @property
+    def label(self) -> str:
+        """The mark that `explore` shows beside a step."""
+        if self.violation_distance is None:
+            return "no failure within bounds" if self.is_bounded else "safe"
+        return "can fail" if self.can_succeed else "must fail"
+
+
+class Lookahead:
+    """Computes the outlook of one property from any state of a model."""
+
+    def __init__(
+        self,
+        model: Model,
+        prop: Property,
+        max_states: int = MAX_STATES,
+        graph: LazyGraph | None = None,
+    ) -> None:
+        self.graph = LazyGraph(model) if graph is None else graph  # may be shared by properties
+        self.model, self.property, self.max_states = model, prop, max_states
+
+    def is_end_state(self, node: StateNode) -> bool:
+        """Return whether the state is quiescent or, for a liveness property, terminal."""
+        is_final = self.property.kind in LIVENESS_KINDS
+        return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
+
+    def violation_in(self, node: StateNode) -> Violation | None:
+        """Return the violation in a state, or None if the property holds or is not checked
+        there.
+        """
+        if self.property.kind is not PropertyKind.EVERY_STATE and not self.is_end_state(node):
+            return None
+        return self.graph.first_violation(self.property.predicates, node.row)
+
+    def outlook_from(self, state: State) -> Outlook | None:
+        """Return the outlook from a state, or None if the bounded search cannot decide it."""
+        outlook = self.try_explore(state, set())
+        if outlook is None or outlook.violation_distance is not None:
+            return outlook
+        if not outlook.has_cycle or self.property.kind not in LIVENESS_KINDS:
+            return outlook
+        # Whether a cycle is a counterexample depends on fairness, which the checker decides.
+        model = replace(self.model, initial_states=(state,), properties=(self.property,))
+        verdict = auto.explore(model).verdicts[self.property.name]
+        if isinstance(verdict, Violated):
+            return replace(outlook, violation_distance=verdict.counterexample.length)
+        return outlook if isinstance(verdict, Holds) else None
+
+    def try_explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
+        """As `explore`, but None if a handler raises or the model has too few branches."""
+        try:
+            return self.explore(state, doomed)
+        except (HandlerRaised, RebuildModel):
+            return None
+
+    def explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
+        """Search breadth first from `state`. Return None if that exceeds `max_states`.
+
+        The search skips `doomed`, the states from which no execution succeeds, and extends that
+        set.
+        """
+        start = self.graph.node_of(state)
+        if self.property.kind not in SUPPORTED_KINDS:
+            return None
+        is_invariant = self.property.kind is PropertyKind.EVERY_STATE
+        distance, queue, nearest, can_succeed = {start: 0}, [start], None, False
+        successors: dict[StateNode, list[StateNode]] = {}
+        is_bounded = False
+        for node in queue:  # the queue grows during the loop
+            if not self.graph.is_within(node):
+                can_succeed = is_bounded = True  # what follows is unknown
+                continue
+            is_end, is_violated = self.is_end_state(node), self.violation_in(node) is not None
+            if is_violated and nearest is None:
+                nearest = distance[node]
+            can_succeed = can_succeed or (is_end and not is_violated)
+            if is_violated and is_invariant:
+                continue
+            targets = dict(self.graph.successors(node))
+            successors[node] = [targets[step] for step in self.graph.enabled(node)]
+            for successor in successors[node]:
+                if successor not in distance and successor not in doomed:
+                    distance[successor] = distance[node] + 1
+                    queue.append(successor)
+            if len(queue) > self.max_states:
+                return None
+        has_cycle = is_cyclic(successors)
+        if has_cycle and not can_succeed and self.property.kind is not PropertyKind.RUN:
+            can_succeed = self.has_satisfying_cycle(successors)
+        if not can_succeed:
+            doomed |= distance.keys()
+        return Outlook(nearest, can_succeed, has_cycle, is_bounded)
+
+    def has_satisfying_cycle(self, successors: Mapping[StateNode, Sequence[StateNode]]) -> bool:
+        """Return whether some cycle satisfies the property. Unfair self-loops do not count."""
+        prop, graph = self.property, self.graph
+        return is_cyclic(
+            {
+                node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
+                for node, targets in successors.items()
+                if prop.kind is not PropertyKind.EVENTUALLY_ALWAYS or not graph.failing(prop, node)
+            }
+        )
+
+    def point_of_no_return(self, states: Sequence[State]) -> int | None:
+        """Return the number of the first step after which a violation is unavoidable.
+
+        Return None if a later move can still repair the last state, or the search exceeds its
+        limit.
+        """
+        doomed: set[StateNode] = set()
+        for number in range(len(states) - 1, -1, -1):
+            outlook = self.try_explore(states[number], doomed)
+            if outlook is None or outlook.can_succeed:
+                return number + 1 if outlook and number < len(states) - 1 else None
+        return None
+
+
+def is_cyclic(successors: Mapping[StateNode, Sequence[StateNode]]) -> bool:
+    """Return whether the graph, restricted to the keys of `successors`, has a cycle."""
+    graph: nx.DiGraph[StateNode] = nx.DiGraph()
+    graph.add_edges_from(
+        (node, successor)
+        for node in successors
+        for successor in successors[node]
+        if successor in successors
+    )
+    return not nx.is_directed_acyclic_graph(graph)

@@ -1,0 +1,121 @@
+"""Decide a `--reach` query: find a witness trace, prove it unreachable, or report the bounds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from roamcheck.checker.engines import auto
+from roamcheck.checker.loading.loader import scenario_system
+from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.traces.replay import Execution, build_trace
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Progress, Violated
+from roamcheck.model.interface import Model
+
+from .conditions import parse_condition, steps_until_reached, with_monitor
+from .interleavings import InterleavingSearch
+
+REACHABLE, UNREACHABLE, NOT_FOUND = "arises", "cannot arise", "not found"
+
+
+@dataclass(frozen=True, slots=True)
+class ReachResult:
+    """The result of a reachability query."""
+
+    config: ScenarioConfig
+    text: str
+    verdict: str  # REACHABLE, UNREACHABLE or NOT_FOUND
+    method: str  # the search that gave the verdict, and its bounds
+    trace: Trace | None
+    solutions: int  # orderings proposed by Z3
+    replayed: int  # those that were valid executions
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """0 if reachable, 1 if unreachable, 3 if undecided."""
+        return {
+            REACHABLE: ExitCode.HOLDS,
+            UNREACHABLE: ExitCode.VIOLATED,
+            NOT_FOUND: ExitCode.UNDECIDED,
+        }[self.verdict]
+
+
+def reach(
+    config: ScenarioConfig,
+    text: str,
+    *,
+    solutions: int = 200,
+    seed: int = 0,
+    max_states: int = 1_000_000,
+    stop: Callable[[], bool] = lambda: False,
+    observe: Callable[[Progress], None] | None = None,
+) -> ReachResult:
+    """Search for an execution that meets the condition `text`.
+
+    Tries Z3-guided reordering first, then explores up to `max_states` states exhaustively. Raises
+    ConditionError or KeyboardInterrupt.
+    """
+    world = config.world()
+    goal, model = parse_condition(text, world), config.model()
+    result = InterleavingSearch(world, model, goal, seed).search(solutions, stop=stop)
+    counts = result.solutions, result.replayed
+    if result.steps is not None:
+        length = steps_until_reached(world, model, goal, result.steps)
+        assert length == len(result.steps), "the last step must meet the goal"
+        trace = witness_trace(config, model, result.steps, "z3", seed)
+        return ReachResult(
+            config, text, REACHABLE, "found by Z3-guided search and replayed", trace, *counts
+        )
+    explored = auto.explore(
+        with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe
+    )
+    if explored.interrupted:
+        raise KeyboardInterrupt
+    verdict, states = explored.verdicts["reach"], explored.counts.states
+    if isinstance(verdict, Violated):
+        trace = witness_trace(config, model, verdict.counterexample.steps, "tabled", seed)
+        return ReachResult(
+            config,
+            text,
+            REACHABLE,
+            "found by exhaustive search after Z3 found no ordering",
+            trace,
+            *counts,
+        )
+    if isinstance(verdict, Holds):
+        return ReachResult(
+            config, text, UNREACHABLE, f"all {states:,} states were explored", None, *counts
+        )
+    return ReachResult(
+        config,
+        text,
+        NOT_FOUND,
+        f"within {result.solutions:,} orderings and {states:,} states",
+        None,
+        *counts,
+    )
+
+
+def witness_trace(
+    config: ScenarioConfig, model: Model, steps: tuple[int, ...], engine: str, seed: int
+) -> Trace:
+    """Replay `steps` and return them as a trace."""
+    return build_trace(scenario_system(config), model, Execution(steps), engine=engine, seed=seed)
+
+
+def as_record(result: ReachResult, path: Path | None) -> dict[str, Any]:
+    """Return the `--json` record of a query whose trace was saved at `path`."""
+    return {
+        "scenario": result.config.scenario.name,
+        "protocol": result.config.protocol,
+        "reach": result.text,
+        "answer": result.verdict,
+        "how": result.method,
+        "length": None if result.trace is None else result.trace.length,
+        "trace": None if path is None else str(path),
+        "solutions": result.solutions,
+        "replayed": result.replayed,
+    }

@@ -1,0 +1,111 @@
+"""Runtime monitor: check one execution of any length, state by state, by the rules of
+`traces/violations.py`.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from roamcheck.checker.liveness.properties import LIVENESS
+from roamcheck.checker.traces.violations import find_violations, has_unmet_premise
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Counterexample
+from roamcheck.model.interface import Property, PropertyKind
+from roamcheck.nodes.violation import Violation
+
+from .lazy_graph import HandlerRaised, LazyGraph, StateNode
+
+INVARIANTS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
+QUIESCENT_KINDS = (PropertyKind.QUIESCENT, PropertyKind.RUN)
+
+
+class Finding(NamedTuple):
+    """A violation, or a goal that was reached, after `length` steps."""
+
+    length: int
+    violation: Violation
+    cycle: tuple[int, ...] = ()  # steps that repeat forever from there
+
+    def path(self, initial: int, steps: tuple[int, ...]) -> Counterexample:
+        """Return the prefix of the execution, plus any cycle, that demonstrates this finding."""
+        loop = self.length if self.cycle else None
+        return Counterexample(initial, steps[: self.length] + self.cycle, loop, self.violation)
+
+
+class Monitor:
+    """Collects each property's first finding. Call `observe` for every state, then `finish`."""
+
+    def __init__(self, graph: LazyGraph) -> None:
+        self.graph, self.length = graph, -1
+        self.findings: dict[str, Finding] = {}
+        self.evaluated: set[str] = set()
+        # For each instance of a `leads_to`, a state whose premise still awaits the goal.
+        self.instances = [
+            replace(prop, predicates=prop.predicates[i : i + 2])
+            for prop in graph.model.properties
+            if prop.kind is PropertyKind.LEADS_TO
+            for i in range(0, len(prop.predicates), 2)
+        ]
+        self.waiting: dict[int, StateNode] = {}
+
+    def observe(self, node: StateNode, is_busy: bool = False) -> None:
+        """Check the next state. `is_busy`: the caller knows that it is not quiescent."""
+        graph, self.length = self.graph, self.length + 1
+        for prop in graph.model.properties:
+            applies = prop.kind in INVARIANTS or (prop.kind in QUIESCENT_KINDS and not is_busy)
+            if applies and prop.name not in self.findings and graph.is_checked(prop, node):
+                self.evaluated.add(prop.name)
+                if graph.first_violation(prop.predicates, node.row) is not None:
+                    self.record_violation(prop, [node])
+        for index, prop in enumerate(self.instances):
+            since = self.waiting.pop(index, node)
+            if has_unmet_premise(graph, prop, [since, node], 1):
+                self.waiting[index] = since
+
+    def finish(self, last: StateNode) -> set[str]:
+        """Check liveness in the last observed state; return the properties that stay undecided."""
+        graph, properties = self.graph, self.graph.model.properties
+        if all(prop.kind in INVARIANTS for prop in properties):
+            return set()
+        cycle = () if graph.is_terminal(last) else final_cycle(graph, last)
+        if cycle is None:
+            return {prop.name for prop in properties} - self.evaluated
+        for prop in properties:
+            if prop.kind in LIVENESS:
+                self.record_violation(prop, [last], cycle)
+        for index, since in self.waiting.items():
+            self.record_violation(self.instances[index], [since, last], cycle)
+        return {
+            prop.name
+            for prop in properties
+            if prop.kind in RECURRENCE_KINDS and graph.enabled(last)
+        }
+
+    def record_violation(
+        self, prop: Property, states: list[StateNode], cycle: tuple[int, ...] = ()
+    ) -> None:
+        """Record a violation by an execution that visits `states` and stays in the last one."""
+        stem = len(states) - 1
+        steps = [0] * stem + [*cycle]  # only the steps of the cycle matter
+        states = states + states[-1:] * len(cycle)
+        violations = find_violations(self.graph, prop, steps, states, stem if cycle else None)
+        if not isinstance(violations, str):
+            self.findings.setdefault(prop.name, Finding(self.length, violations[0], cycle))
+
+    def clear_cache(self) -> None:
+        """Continue on an empty graph, so that memory does not grow with the execution."""
+        old, self.graph = self.graph, LazyGraph(self.graph.model)
+        self.waiting = {i: self.graph.node_of(old.state(node)) for i, node in self.waiting.items()}
+
+
+def final_cycle(graph: LazyGraph, node: StateNode) -> tuple[int, ...] | None:
+    """Return the enabled fair steps if all of them lead back to the same state, or else None."""
+    try:
+        fair = [
+            (s, target) for s, target in graph.successors(node) if graph.model.steps[s].kind.is_fair
+        ]
+    except HandlerRaised:
+        return None
+    if any(graph.model.steps[s].kind.is_fair for s in graph.pruned(node)):
+        return None
+    return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

@@ -1,0 +1,265 @@
+"""Sampled runs, the sampling budget, and the verdicts that sampling can support."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+from time import monotonic
+from typing import TypeVar
+
+from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.liveness.properties import LIVENESS
+from roamcheck.checker.traces.violations import find_violations
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.verdict import (
+    LIVENESS_KINDS,
+    Counterexample,
+    HoldsWithin,
+    Unknown,
+    Verdict,
+    Violated,
+)
+from roamcheck.model.interface import Measure, Model, PropertyKind
+from roamcheck.nodes.violation import Violation
+
+from .lazy_graph import HandlerRaised, LazyGraph, StateNode
+
+Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order
+EXCEPTION = -1  # the index of the built-in property no_exception
+T = TypeVar("T")
+PROGRESS_INTERVAL = 0.2  # seconds
+
+
+class Run:
+    """A path through the state graph.
+
+    Safety properties are checked in every state, and liveness properties when a cycle closes.
+    """
+
+    def __init__(
+        self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
+    ) -> None:
+        self.graph, self.property_indices, self.initial = graph, property_indices, initial
+        self.steps: list[int] = []
+        self.nodes = [graph.initial(initial)]
+        # By property index: the violation in the last state, and the cycle start for a lasso.
+        self.violations: dict[int, tuple[Violation, int | None]] = {}
+        self.failing_step: int | None = None  # a step whose handler raises in the last state
+        self._first_visit: dict[StateNode, int] = {}  # position of each possible cycle start
+        properties = enumerate(graph.model.properties)
+        self._liveness = [
+            (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
+        ]
+        self._is_admitted = graph.is_within(self.node)
+        if self._is_admitted:
+            self._check_last_state()
+
+    @property
+    def node(self) -> StateNode:
+        """The last state of the run."""
+        return self.nodes[-1]
+
+    def choices(self) -> Choices:
+        """Return the possible next steps; there are none after a violation or an exception."""
+        try:
+            return (
+                self.graph.choices(self.node) if self._is_admitted and not self.violations else []
+            )
+        except HandlerRaised as raised:
+            if EXCEPTION in self.property_indices:
+                self.failing_step = raised.step
+                self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None
+            return []
+
+    def take(self, step: int, target: StateNode) -> None:
+        """Append a step, and evaluate the properties in the new state."""
+        model = self.graph.model
+        if model.declares_quiescence and not self.graph.fairness.is_internal[step]:
+            self._first_visit.clear()
+        self.steps.append(step)
+        self.nodes.append(target)
+        self._check_last_state()
+
+    def follow(self, step: int) -> bool:
+        """Take the step if it is enabled, and return whether it was."""
+        for index, target in self.choices():
+            if index == step:
+                self.take(index, target)
+                return True
+        return False
+
+    def counterexample(self, property_index: int) -> Counterexample:
+        """Return this run as a counterexample to a property that it violates."""
+        violation, loop = self.violations[property_index]
+        last = () if self.failing_step is None else (self.failing_step,)
+        return Counterexample(self.initial, (*self.steps, *last), loop, violation)
+
+    def _check_last_state(self) -> None:
+        node = self.nodes[-1]
+        for property_index, violation in self.graph.violations(
+            node, self.nodes[-2] if self.steps else None
+        ).items():
+            if property_index in self.property_indices:
+                self.violations[property_index] = violation, None
+        if not self._liveness or not node.is_budget_spent or self.violations:
+            return
+        first_visit = self._first_visit.setdefault(node, len(self.steps))
+        loop = first_visit if first_visit < len(self.steps) else None
+        for index, prop in self._liveness:
+            if loop is not None or prop.kind is PropertyKind.LEADS_TO:
+                for start in dict.fromkeys((loop, self._previous_visit(loop))):
+                    violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
+                    if not isinstance(violations, str):
+                        self.violations.setdefault(index, (violations[0], start))
+
+    def _previous_visit(self, first: int | None) -> int | None:
+        """Return where the shortest cycle through the last state starts."""
+        if first is None:
+            return None
+        return max(i for i in range(first, len(self.steps)) if self.nodes[i] is self.node)
+
+
+@dataclass(frozen=True, slots=True)
+class SampledCounterexample:
+    """A counterexample, and the 1-based number of the run that first violated its property."""
+
+    counterexample: Counterexample
+    example: int
+
+
+@dataclass(frozen=True, slots=True)
+class SamplingProgress:
+    """A progress report. `examples` is the number of completed runs."""
+
+    examples: int
+    max_examples: int
+    steps: int
+    states: int
+    traces: int
+    seconds: float
+
+
+class StopSampling(KeyboardInterrupt):
+    """Ends the search.
+
+    Derives from KeyboardInterrupt so that Hypothesis propagates it at once instead of shrinking it
+    as a failure.
+    """
+
+
+class Sampler:
+    """Executes runs for a strategy, enforces the budget and collects counterexamples.
+
+    A property is no longer checked after its first violation.
+    """
+
+    def __init__(
+        self,
+        model: Model,
+        *,
+        measures: tuple[Measure, ...] = (),
+        examples: int = 2_000,
+        max_steps: int = 200,
+        seconds: float | None = None,
+        observe: Callable[[SamplingProgress], None] | None = None,
+    ) -> None:
+        self.model, self.graph = model, LazyGraph(model, measures)
+        self.measures = measures
+        self.examples, self.max_steps, self.seconds, self.observe = (
+            examples,
+            max_steps,
+            seconds,
+            observe,
+        )
+        self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
+        self.pending = set(self.names)  # the properties without a trace so far
+        # With reachability goals alone, the whole budget goes into looking for exceptions.
+        self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
+        self.counterexamples: dict[str, SampledCounterexample] = {}
+        self.run_count = self.steps = self.max_depth = 0
+        self.error: BaseException | None = None  # what stopped the search; the caller raises it
+        self.start_time = monotonic()
+        self._next_report = self.start_time + PROGRESS_INTERVAL
+
+    @property
+    def elapsed(self) -> float:
+        """Seconds since the search began."""
+        return monotonic() - self.start_time
+
+    def sample(self, choose: Callable[[Choices], int], initial: int = 0) -> Run:
+        """Execute, count and record one run whose steps `choose` selects. Raises StopSampling."""
+        remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
+        if self.run_count >= self.examples or not remaining:
+            raise StopSampling
+        run = self.execute(choose, self.pending, initial)
+        self.run_count += 1
+        self.steps += len(run.steps)
+        self.max_depth = max(self.max_depth, len(run.steps))
+        self.record(run)
+        return run
+
+    def execute(
+        self, choose: Callable[[Choices], int], property_indices: Collection[int], initial: int = 0
+    ) -> Run:
+        """Execute a run that checks the given properties, without counting it against the budget.
+
+        Raises StopSampling or KeyboardInterrupt.
+        """
+        check_interrupt()
+        if self.seconds is not None and self.elapsed >= self.seconds:
+            raise StopSampling
+        if self.observe is not None and monotonic() >= self._next_report:
+            self.observe(
+                SamplingProgress(
+                    self.run_count,
+                    self.examples,
+                    self.steps,
+                    len(self.graph.nodes),
+                    len(self.counterexamples),
+                    self.elapsed,
+                )
+            )
+            self._next_report = monotonic() + PROGRESS_INTERVAL
+        run = self._guarded(Run, self.graph, property_indices, initial)
+        while choices := self._guarded(run.choices) if len(run.steps) < self.max_steps else []:
+            self._guarded(run.take, *choices[choose(choices)])
+        return run
+
+    def _guarded(self, function: Callable[..., T], *arguments: object) -> T:
+        """Call into the model; an error must not reach Hypothesis, which would shrink it."""
+        try:
+            return function(*arguments)
+        except (Exception, SystemExit) as error:
+            self.error = error
+            raise StopSampling from error
+
+    def record(self, run: Run) -> None:
+        """Store the run's counterexamples if they are new or shorter than the stored ones."""
+        for property_index in run.violations:
+            name, path = self.names[property_index], run.counterexample(property_index)
+            previous = self.counterexamples.get(name)
+            if previous is None or path.length < previous.counterexample.length:
+                self.counterexamples[name] = SampledCounterexample(
+                    path, self.run_count if previous is None else previous.example
+                )
+        self.pending -= run.violations.keys()
+
+    def verdict(self, property_index: int, strategy: str) -> Verdict:
+        """Return a property's verdict, which is never `Holds`. `strategy` is quoted in its text."""
+        prop = self.model.properties[property_index]
+        if prop.name in self.counterexamples:
+            return Violated(self.counterexamples[prop.name].counterexample)
+        bound = (
+            f"{self.run_count:,} {('run' if self.run_count == 1 else 'runs')} of at most"
+            f" {self.max_depth} steps, {strategy}"
+        )
+        if prop.kind is PropertyKind.REACHABILITY:
+            return Unknown(f"not reached in {bound}")
+        if prop.kind in LIVENESS_KINDS:
+            return Unknown(f"not violated in {bound}; liveness is never claimed from single runs")
+        return HoldsWithin(bound)
+
+
+def peak_measures(sampler: Sampler, nodes: Sequence[StateNode]) -> list[float]:
+    """Return the maximum of each measure over `nodes`."""
+    return [max(values) for values in zip(*map(sampler.graph.measure_values, nodes), strict=True)]

@@ -1,0 +1,153 @@
+"""Search a `System` by sampling executions; shrink and replay whatever violates a property."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from time import monotonic
+from types import ModuleType
+
+from roamcheck.checker.check import failure_of, make_result, shortest_traces
+from roamcheck.checker.engines import auto
+from roamcheck.checker.extras import install_hint
+from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.options import SamplingOptions
+from roamcheck.checker.result import Discovery, Result
+from roamcheck.checker.storage.filenames import safe_stem
+from roamcheck.checker.storage.files import require_writable_folder
+from roamcheck.checker.storage.manifests import read_manifest, write_manifest
+from roamcheck.checker.system import System
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.verdict import Violated, path_of
+from roamcheck.model import formats
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import EngineSetupError
+
+from . import random_walks
+from .sampler import Sampler, SamplingProgress, StopSampling
+from .shrinking import shrink
+
+
+def search_system(
+    system: System,
+    options: SamplingOptions,
+    progress: Callable[[SamplingProgress], None] | None = None,
+) -> Result:
+    """Sample executions of the system. After Ctrl-C, the result holds what was found so far."""
+    options.validate()
+    if system.why_not_applicable() is not None:
+        return make_result(system, options.strategy, None, {}, Stats(sampling=options))
+    if options.database is not None:
+        prepare_database(options.database)
+    result = system.with_model(partial(search_model, system, options, progress, monotonic()))
+    if result.stats.interrupted or not result.traces or not options.compare:
+        return result
+    lengths = system.with_model(partial(shortest_lengths, result.traces, options.compare))
+    properties = dict(result.properties)
+    for name, prop in result.properties.items():
+        if name in lengths and prop.discovery and prop.trace:
+            discovery = replace(prop.discovery, shortest=lengths[name])
+            properties[name] = replace(
+                prop, discovery=discovery, shortest=prop.trace.length <= lengths[name]
+            )
+    return replace(result, properties=properties)
+
+
+def search_model(
+    system: System,
+    options: SamplingOptions,
+    progress: Callable[[SamplingProgress], None] | None,
+    start_time: float,
+    model: Model,
+) -> Result:
+    sampler = Sampler(
+        model,
+        measures=system.measures(),
+        examples=options.examples,
+        max_steps=options.max_steps,
+        seconds=options.seconds,
+        observe=progress,
+    )
+    sampler.start_time = start_time  # the time limit includes attempts before a rebuild
+    interrupted = run_strategy(
+        sampler, options, options.database and options.database / safe_stem(system.database_name)
+    )
+    options = options if sampler.measures else replace(options, targets=False)
+    seconds, verdicts = sampler.elapsed, {}
+    for index, name in sampler.names.items():
+        if name in sampler.counterexamples:
+            verdicts[name] = Violated(
+                shrink(sampler.graph, index, sampler.counterexamples[name].counterexample)
+            )
+    undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
+    stats = Stats(
+        states=len(sampler.graph.nodes),
+        transitions=sampler.steps,
+        depth=sampler.max_depth,
+        complete=False,
+        interrupted=interrupted,
+        seconds=seconds,
+        examples=sampler.run_count,
+        sampling=options,
+    )
+    result = make_result(system, options.strategy, model, {**undecided, **verdicts}, stats)
+    discoveries = {
+        name: replace(result[name], discovery=Discovery(hit.example, hit.counterexample.length))
+        for name, hit in sampler.counterexamples.items()
+        if name in result.traces
+    }
+    return replace(result, properties={**result.properties, **discoveries})
+
+
+def prepare_database(folder: Path) -> None:
+    """Check the format marker of an example database, or add it. Raises FileError."""
+    require_writable_folder(folder)
+    path = folder / "roamcheck-database.json"
+    if read_manifest(path, formats.DATABASE) is None:
+        write_manifest(path, {"format": formats.DATABASE})
+
+
+def run_strategy(sampler: Sampler, options: SamplingOptions, database: Path | None = None) -> bool:
+    """Sample until the budget is spent, and return whether the search was interrupted."""
+    try:
+        with defer_interrupts():
+            if options.strategy == "random":
+                random_walks.uniform(sampler, options.seed)
+            elif options.strategy == "swarm":
+                random_walks.swarm(sampler, options.seed)
+            else:
+                import_hypothesis_guide().guided(sampler, options.seed, options.targets, database)
+    except StopSampling:
+        pass
+    except KeyboardInterrupt:
+        return True
+    if sampler.error is not None:
+        raise sampler.error
+    return False
+
+
+def import_hypothesis_guide() -> ModuleType:
+    """Return the Hypothesis strategy, which is optional and slow to import."""
+    os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", os.devnull)  # leave no cache folder
+    try:
+        from . import hypothesis_guide
+    except ModuleNotFoundError as missing:
+        raise EngineSetupError(
+            f"{missing.name} is not installed: {install_hint('guides')}, or choose --strategy swarm"
+        ) from None
+    return hypothesis_guide
+
+
+def shortest_lengths(names: Collection[str], max_states: int, model: Model) -> dict[str, int]:
+    """Return the minimum trace lengths that a bounded breadth-first search can establish."""
+    model = replace(model, properties=tuple(p for p in model.properties if p.name in names))
+    exploration = auto.explore(model, max_states=max_states)
+    paths = {
+        name: path_of(exploration.verdicts[name]) for name in shortest_traces(model, exploration)
+    }
+    paths[NO_EXCEPTION] = failure_of(model, exploration)
+    return {name: path.length for name, path in paths.items() if path is not None}

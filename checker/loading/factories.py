@@ -1,0 +1,183 @@
+"""Find the function that builds a module's network, and call it with the user's parameters."""
+
+from __future__ import annotations
+
+import re
+from ast import literal_eval
+from collections.abc import Collection, Mapping
+from functools import partial
+from inspect import Parameter, signature, unwrap
+from types import FunctionType, ModuleType
+from typing import Any
+
+from roamcheck.model.network import ALL, Network
+from roamcheck.nodes.errors import ModelError, UsageError
+
+VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
+BOOLEANS = {"true": True, "false": False}
+
+
+class ParamText(str):
+    """A parameter value as written after `--set NAME=`, which has yet to be parsed."""
+
+
+def as_params(texts: Mapping[str, str]) -> dict[str, object]:
+    return {name: ParamText(text) for name, text in texts.items()}
+
+
+def param_texts(params: Mapping[str, object]) -> dict[str, str]:
+    """Return the parameters as `--set` would take them.
+
+    A value that is not a literal is put in angle brackets, so that it is never read back as text.
+    """
+
+    def text(value: object) -> str:
+        if isinstance(value, ParamText):
+            return str(value)
+        if isinstance(value, float) and value == ALL:
+            return "ALL"
+        parsed = parse_literal(repr(value))
+        is_literal = type(parsed) is type(value) and parsed == value
+        return repr(value) if is_literal else f"<object {value!r}>"
+
+    return {name: text(value) for name, value in params.items()}
+
+
+def parse_literal(text: str) -> object:
+    """Return the Python literal or ALL that `text` denotes, or else the text itself."""
+    try:
+        return ALL if text == "ALL" else literal_eval(text)
+    except (ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
+        return str(text)
+
+
+def find_factory(module: ModuleType, file: str, requested: str, params: Collection[str]) -> str:
+    """Return the name of the module's network, or of the function that builds it.
+
+    Of several, the one named after the module wins, then one that calls `Network` itself.
+    """
+    members = vars(module)
+    candidates = [name for name, value in members.items() if is_candidate(value, module)]
+    candidates = candidates or [name for name, value in members.items() if builds_network(value)]
+    if requested:
+        if requested not in members:
+            listed = ", ".join(candidates) or "none"
+            raise ModelError(f"{file} has no {requested!r}; its networks are {listed}")
+        return requested
+    if not candidates:
+        raise ModelError(
+            f"{file} has no network: write a function that returns a roamcheck.Network, or name"
+            f" it: {file}:NAME"
+        )
+    ready = [name for name in candidates if not missing_params(members[name], params)]
+    public = [name for name in ready if not name.startswith("_")] or ready or candidates[:1]
+    stem = module.__name__.rpartition(".")[2]
+    if stem in public:
+        return stem
+    choices = [name for name in public if is_direct(members[name])] or public
+    if len(choices) > 1:
+        raise ModelError(f"{file} has several networks, {', '.join(public)}: name one, {file}:NAME")
+    return choices[0]
+
+
+def function_of(value: object) -> FunctionType | None:
+    """Return the plain function behind decorators, methods and partials."""
+    value = value.func if isinstance(value, partial) else value
+    if not callable(value) or isinstance(value, type):
+        return None
+    function = unwrap(getattr(value, "__func__", value))
+    return function if isinstance(function, FunctionType) else None
+
+
+def is_candidate(value: object, module: ModuleType) -> bool:
+    function = function_of(value)
+    if function is None:
+        return isinstance(value, Network)
+    is_local = function.__module__ == module.__name__ or isinstance(value, partial)
+    is_caller = function.__name__ == "main" or function.__name__.startswith("test_")
+    return is_local and (is_direct(value) or (not is_caller and builds_network(value)))
+
+
+def is_direct(value: object) -> bool:
+    function = function_of(value)
+    return function is None or (
+        not isinstance(value, partial) and "Network" in function.__code__.co_names
+    )
+
+
+def builds_network(value: object) -> bool:
+    """Return whether a function refers to `Network`, directly or through the helpers it names."""
+    queue = [function_of(value)]
+    for function in queue:  # the queue grows during the loop
+        if function is None or (function.__module__ or "").partition(".")[0] == "roamcheck":
+            continue
+        names = function.__code__.co_names
+        if "Network" in names or re.search(
+            r"\bNetwork\b", str(function.__annotations__.get("return"))
+        ):
+            return True
+        used = [function.__globals__.get(name) for name in names]
+        for _ in range(2):  # helpers.build, package.helpers.build
+            holders = [vars(item) for item in used if isinstance(item, ModuleType | type)]
+            used += [holder[name] for holder in holders for name in names if name in holder]
+        if any(item is Network or isinstance(item, Network) for item in used):
+            return True
+        queue += {*map(function_of, used)}.difference(queue)
+    return False
+
+
+def missing_params(factory: object, provided: Collection[str]) -> list[str]:
+    parameters = signature(factory).parameters.values() if callable(factory) else ()
+    required = (p.name for p in parameters if p.default is p.empty and p.kind not in VARIADIC)
+    return [name for name in required if name not in provided]
+
+
+def build_network(name: str, factory: Any, params: Mapping[str, object]) -> Network:
+    """Return `factory(**params)`, or `factory` itself if it is a network."""
+    network = factory
+    if callable(factory):
+        arguments = {key: convert(name, factory, key, value) for key, value in params.items()}
+        if missing := missing_params(factory, params):
+            flags = " ".join(f"--set {key}=VALUE" for key in sorted(missing))
+            raise UsageError(f"{name} needs {flags}, or defaults for its parameters")
+        network = factory(**arguments)
+    elif params:
+        raise UsageError(
+            f"{name} is a Network object, so {', '.join(params)} cannot be set; write a function"
+            " with these parameters that returns the Network"
+        )
+    if not isinstance(network, Network):
+        raise ModelError(f"{name}: expected a Network, got {network!r}")
+    return network
+
+
+def convert(name: str, factory: Any, key: str, value: object) -> object:
+    """Return the argument for parameter `key`, refusing text for a boolean or a number."""
+    parameters = signature(factory).parameters
+    takes_any = any(p.kind is Parameter.VAR_KEYWORD for p in parameters.values())
+    if key not in parameters and not takes_any:
+        choices = f"choose from {', '.join(parameters)}" if parameters else "it has none"
+        raise UsageError(f"{name} has no parameter {key!r}; {choices}")
+    types = expected_types(parameters[key]) if key in parameters else set()
+    if isinstance(value, ParamText):
+        if value.startswith("<object "):
+            raise UsageError(f"{key}={value} cannot be restored; pass the loaded model to replay()")
+        # Without a declared type, the text "false" would silently count as true.
+        if value.lower() in BOOLEANS and ("bool" in types or not types):
+            return BOOLEANS[value.lower()]
+        value = parse_literal(value)
+    if isinstance(value, str) and types and types <= {"bool", "int", "float"}:
+        expected = "true or false" if "bool" in types else "a number"
+        raise UsageError(f"{name}: parameter {key} must be {expected}, got {value!r}")
+    return value
+
+
+def expected_types(parameter: Parameter) -> set[str]:
+    """Return the names of the types that a parameter's annotation and default indicate."""
+    annotation, names = parameter.annotation, set[str]()
+    if annotation is not parameter.empty:
+        text = annotation.__name__ if isinstance(annotation, type) else str(annotation)
+        names.update(re.findall(r"\w+", text))
+    if parameter.default is not parameter.empty:
+        names.add(type(parameter.default).__name__)
+    return names - {"typing", "Optional", "Union", "None", "NoneType", "Any", "object"}

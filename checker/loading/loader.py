@@ -1,0 +1,380 @@
+"""Turn a target into a `System`. This is the only module that tells the kinds of input apart.
+
+The code for scenarios is imported on demand, which shortens the start-up for Python models.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
+
+from roamcheck.checker.options import require_integer, require_known
+from roamcheck.checker.storage.files import FileError, exists, read_text
+from roamcheck.checker.storage.manifests import read_manifest
+from roamcheck.checker.system import System
+from roamcheck.checker.traces import network_format
+from roamcheck.checker.traces.folder import read_header
+from roamcheck.checker.traces.recording import Recording
+from roamcheck.checker.traces.replay import replay_recording, starts_in
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.verdicts.failures import format_error
+from roamcheck.model import formats
+from roamcheck.model.compiler.faults.time import TICK_DIVIDES
+from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
+from roamcheck.model.network import ALL, Network
+from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
+from roamcheck.spec.readings import NAMED_SETS
+
+from . import networks
+from .factories import as_params, build_network, find_factory, param_texts
+from .networks import UNNAMED, NetworkSystem
+from .projects import Project
+
+if TYPE_CHECKING:
+    from roamcheck.checker.pubsub.config import ScenarioConfig
+    from roamcheck.model.scenario import Scenario
+
+Target: TypeAlias = "Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]"
+
+FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL)
+MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
+LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
+
+
+class ScenarioOptions(TypedDict, total=False):
+    """The options of `load` that apply only to TOML scenarios."""
+
+    protocol: str | None
+    readings: str | None
+    reading: Mapping[str, str] | None
+    assumptions: Mapping[str, str] | None
+    repeats: int | None
+    periods: int | None
+    mutant: str | None
+
+
+class LocatedTarget(str):
+    """A Python target that is imported through `project` instead of being searched for."""
+
+    project: Project
+
+
+LOAD_OPTIONS = ("params", "world", "losses", *ScenarioOptions.__annotations__)
+
+
+def load(
+    target: Target,
+    *,
+    params: Mapping[str, object] | None = None,
+    world: str | None = None,
+    losses: float | None = None,
+    **scenario: Unpack[ScenarioOptions],
+) -> System:
+    """Return the `System` for a network or scenario.
+
+    `target` is a `Network`, a function that returns one, "file.py[:name]",
+    "package.module[:name]", a TOML file, or the name of a bundled scenario. `params` are the
+    function's arguments. `world` and `losses` override the model's own values.
+
+    Raises UsageError for an option that does not apply, and ModelError if the model is broken.
+    """
+    require_known("load", scenario, LOAD_OPTIONS)
+    if world not in (None, *WORLDS):
+        raise UsageError(f"unknown world {world!r}; choose from {', '.join(WORLDS)}")
+    if params is not None and not isinstance(params, Mapping):
+        raise UsageError(f"params must be a mapping from names to values, got {params!r}")
+    overrides: dict[str, Any] = without_unset({"world": world, "losses": losses})
+    options = without_unset(scenario)
+    if isinstance(target, System):
+        if rejected := [*overrides, *options, *(["params"] if params else [])]:
+            raise UsageError(
+                f"{rejected[0]} cannot be applied to a loaded model; pass it to load()"
+            )
+        return target
+    target = os.fspath(target) if isinstance(target, os.PathLike) else target
+    if is_python(target):
+        if rejected := [*(options.pop("assumptions", None) or ()), *options]:
+            raise UsageError(
+                f"--{rejected[0]} applies only to TOML scenarios; configure a network with"
+                " Network(...) or --set"
+            )
+        if losses != ALL:
+            require_integer("losses", losses, 0)
+        return load_network(target, params or {}).assuming(**overrides)
+    return configure_scenario(target, params, {**overrides, **options})
+
+
+def without_unset(options: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if value is not None and value != {}}
+
+
+def is_python(target: object) -> bool:
+    if not isinstance(target, str):
+        return isinstance(target, Network) or callable(target)
+    if isinstance(target, LocatedTarget):
+        return True
+    is_data = target.endswith((".toml", ".jsonl", ".json")) or exists(target)
+    return bool(FILE_TARGET.fullmatch(target) or (MODULE_TARGET.fullmatch(target) and not is_data))
+
+
+def takes_params(target: object) -> bool:
+    """Return whether `--set` applies to the target."""
+    return is_python(target)
+
+
+def require_scenario(target: str, feature: str) -> None:
+    """Raise UsageError unless `feature`, which is specific to the papers, applies to `target`."""
+    if is_python(target):
+        raise UsageError(
+            f"{feature} applies only to the published protocols and their TOML scenarios, not to"
+            f" {target}"
+        )
+
+
+def scenario_system(config: ScenarioConfig, **fields: Any) -> System:
+    """Return the system of a scenario that is already configured."""
+    from roamcheck.checker.pubsub.system import ScenarioSystem
+
+    return ScenarioSystem(config, **fields)
+
+
+def read_scenario(target: object) -> Scenario:
+    """Return the scenario of a target that is not Python."""
+    from roamcheck.checker.pubsub.scenario_files import load_scenario
+    from roamcheck.model.scenario import Scenario
+
+    if not isinstance(target, str | Scenario):
+        raise UsageError(f"expected a Network, a file or a scenario name, got {target!r}")
+    return load_scenario(target) if isinstance(target, str) else target
+
+
+def configure_scenario(
+    target: object, params: Mapping[str, object] | None, options: dict[str, Any]
+) -> System:
+    from roamcheck.checker.pubsub.config import make_config
+    from roamcheck.checker.pubsub.system import ScenarioSystem
+
+    scenario, file = read_scenario(target), target if isinstance(target, str) else None
+    if params:
+        raise UsageError(
+            f"--set (params) applies only to Python models; {scenario.name} is a scenario"
+        )
+    for name in ("losses", "repeats", "periods"):
+        require_integer(name, options.get(name), 0)
+    for name in ("reading", "assumptions"):
+        if not isinstance(options.get(name, {}), Mapping):
+            hint = "; a named set goes into readings" * (name == "reading")
+            raise UsageError(f"{name} takes {{name: value}}, got {options[name]!r}{hint}")
+    if not isinstance(options.get("readings", ""), str):
+        sets = ", ".join(NAMED_SETS)
+        raise UsageError(
+            f"readings takes the name of a set ({sets}); single values go into reading"
+        )
+    mutant = options.pop("mutant", None)
+    return ScenarioSystem(make_config(scenario, **options), mutant, file=file)
+
+
+def split_target(target: str) -> tuple[str, str]:
+    """Return a Python target's file or module, and the name after the colon."""
+    if match := FILE_TARGET.fullmatch(target):
+        return match[1], match[2] or ""
+    module, _, name = target.partition(":")
+    return module, name
+
+
+def locate(target: str) -> tuple[Project, str, str]:
+    """Return a Python target's project, its file or module, and the name after the colon."""
+    module, name = split_target(target)
+    if isinstance(target, LocatedTarget):
+        return target.project, module, name
+    project = Project.from_file(module) if module.endswith(".py") else Project.from_module(module)
+    if project is None:
+        raise FileError(f"{module}: no such file, bundled scenario or module")
+    return project, module, name
+
+
+def load_network(target: Any, params: Mapping[str, object], recorded: str = "") -> NetworkSystem:
+    """Load a Python target. `recorded` is the network's name in a stored file, if any."""
+    texts = param_texts(params)
+    with model_errors(target):
+        if not isinstance(target, str):
+            name = getattr(target, "__name__", UNNAMED)
+            return NetworkSystem(build_network(name, target, params), name, texts)
+        project, file, requested = locate(target)
+        module = project.import_model()
+        for key, value in params.items():
+            if top_level(type(value).__module__) in project.hidden:
+                raise UsageError(
+                    f"the class of parameter {key} may be out of date: its file has changed;"
+                    " restart Python, or pass the network's function instead of its file"
+                )
+        if not requested and recorded in vars(module):
+            requested = recorded
+        name = find_factory(module, file, requested, params)
+        with project.imports():
+            network = build_network(name, vars(module)[name], params)
+    project.add_dynamic_sources()
+    return NetworkSystem(network, name, texts, project, file=str(target))
+
+
+@contextmanager
+def model_errors(target: object) -> Iterator[None]:
+    """Turn an exception from importing or building a model into a ModelError."""
+    try:
+        yield
+    except (RoamcheckError, MemoryError):
+        raise
+    except SyntaxError as error:
+        line = (error.text or "").strip()
+        raise ModelError(f"{error.filename}:{error.lineno}: {error.msg}: {line}") from error
+    except SystemExit as error:
+        raise ModelError(
+            f'{target} exits when it is imported; move that code under `if __name__ == "__main__":`'
+        ) from error
+    except Exception as error:
+        raise ModelError(format_error(error)) from error
+
+
+# ---- stored traces and logs ----------------------------------------------------------------------
+
+
+def is_trace(target: str) -> bool:
+    return target.lower().endswith(".jsonl")
+
+
+def load_recording(path: str, target: Target | None = None) -> tuple[System, Recording]:
+    """Parse a trace file and return it with the system in which it was recorded.
+
+    Reading a trace never runs code, so the trace of a network needs its `target`.
+    """
+    from roamcheck.checker.pubsub import trace_format
+
+    text = read_text(path)
+    target = os.fspath(target) if isinstance(target, os.PathLike) else target
+    family = str(read_header(text).get("format")).partition("/")[0]
+    if family != formats.NETWORK_TRACE.partition("/")[0]:
+        scenario = trace_format.loads(text, path)
+        return system_for_scenario_trace(path, scenario.header.config(), target), scenario
+    recording = network_format.loads(text, path)
+    if not isinstance(target, NetworkSystem) and not is_python(target):
+        raise UsageError(
+            f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
+            " file with --model FILE.py, or in Python as the target of replay()"
+        )
+    system = system_for_network_trace(path, recording.inputs, target)
+    # The state layout depends on two things that a file may not state: whether nodes turned out
+    # to open links, and, in release 0.1, the world.
+    variants = [system]
+    if "world" not in recording.inputs and not isinstance(target, System):
+        variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
+    variants += [variant.with_relinks() for variant in variants]
+    kept = recording.inputs.get("keeps_dict_order")
+    variants = [variant.keeping_dict_order(kept) for variant in variants]
+    for variant in variants:
+        if tick := recording.inputs.get("tick_microseconds"):
+            variant.branching({f"{TICK_DIVIDES}{tick}": 1})
+        variant.branching(
+            {EXPLICIT if recording.inputs.get("explicit_duplicates") else PERSISTENT: 1}
+        )
+    matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
+    system = next(matching, system)
+    if places := recording.inputs.get("excluded_failures"):
+        system = with_needed_exclusions(system, tuple(places), recording)
+    return system, recording
+
+
+def with_needed_exclusions(
+    system: NetworkSystem, places: tuple[str, ...], recording: Recording
+) -> NetworkSystem:
+    """Exclude the exceptions at `places`, as the recording search did, if the trace needs that.
+
+    An exception in `start` or behind a synchronous link hides the other branches of its step.
+    """
+
+    def replayed_text(variant: NetworkSystem) -> str | None:
+        try:
+            return str(replay_recording(variant, recording))
+        except ReplayMismatch:
+            return None
+
+    excluding = replace(system, excluded_failures=places)
+    excluding.branching(system.branching())
+    return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
+
+
+def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:
+    from roamcheck.checker.pubsub.system import ScenarioSystem
+
+    if is_python(target) or isinstance(target, NetworkSystem):
+        raise UsageError(f"{path}: is a trace of a scenario, which it contains; leave out --model")
+    if isinstance(target, System):
+        return target
+    if target is not None:  # the recorded options, applied to the current version of the scenario
+        free, overlay = config.scenario.free, config.scenario.overlay
+        current = load(
+            target, protocol=config.protocol, periods=overlay.periods if overlay else None
+        )
+        assert isinstance(current, ScenarioSystem)
+        scenario = current.config.scenario
+        budget = replace(scenario.free, losses=free.losses, repeats=free.repeats)
+        config = replace(config, scenario=replace(scenario, free=budget))
+    return ScenarioSystem(config)
+
+
+def system_for_network_trace(path: str, inputs: Mapping[str, Any], target: Any) -> NetworkSystem:
+    if isinstance(target, NetworkSystem):
+        return replace(target, selected=())
+    name = inputs["network"]
+    if match := FILE_TARGET.fullmatch(name):  # release 0.1 stored the file with --checkpoint
+        name = match[2] or UNNAMED
+    params = {} if isinstance(target, Network) else as_params(inputs["set"])
+    system = load_network(target, params, name)
+    if name != system.name and UNNAMED not in (name, system.name):
+        raise UsageError(f"{path} is a trace of the network {name}, not of {system.name}")
+    losses = ALL if inputs.get("losses") == "ALL" else inputs.get("losses")
+    return system.assuming(**without_unset({"world": inputs.get("world"), "losses": losses}))
+
+
+def replay_loaded(system: System, recording: Recording) -> Trace:
+    """Replay the result of `load_recording`, with a warning if the model has been edited."""
+    trace = replay_recording(system, recording)
+    if isinstance(recording, network_format.NetworkRecording):
+        recorded, current = recording.inputs.get("model_digest"), system.digest()
+        if recorded and current and recorded not in (current, system.without_capacity().digest()):
+            warning = "the model has changed since this trace was recorded, but it still replays"
+            return replace(trace, warnings=(*trace.warnings, warning))
+    return trace
+
+
+def load_for_logs(folder: Path, target: Target | None = None, **options: Any) -> System:
+    """Return the system against which the logs in `folder` are validated.
+
+    Reading logs never runs code, so the logs of a network need their `target`.
+    """
+    if not folder.is_dir():
+        raise FileError(f"{folder}: not a folder; expected a folder with one NAME.ndjson per node")
+    if isinstance(target, System) and target.world != "real":
+        raise UsageError("logs are validated in the real world; load the model with world='real'")
+    path = folder / networks.LOG_MANIFEST
+    manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
+    if manifest is None:
+        stored = folder / formats.SCENARIO_MANIFEST
+        if target is None and not stored.is_file():
+            raise FileError(f"{folder}: has no {stored.name}; name the model with --of SCENARIO")
+        return load(target or stored, **options).on_sockets()
+    if target is None:
+        raise FileError(f"{folder}: holds logs of a Python network; name it with --of FILE.py")
+    params, losses = manifest.get("set"), manifest.get("losses", 0)
+    if not isinstance(params, dict) or not isinstance(losses, int):
+        raise FileError(f'{path}: expected an object such as {{"set": {{}}, "losses": 0}}')
+    if not isinstance(target, Network | System):
+        options["params"] = {**as_params(params), **(options.get("params") or {})}
+    return load(target, **options).on_sockets().allowing_losses(losses)

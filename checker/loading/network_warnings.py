@@ -1,0 +1,76 @@
+"""The reasons why a network's verdicts may mean less than they seem to."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.liveness.properties import LIVENESS
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
+from roamcheck.model.compiler.properties import partially_applied_properties
+from roamcheck.model.interface import Model, StepKind
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+def network_warnings(
+    model: Model | None,
+    exploration: Exploration | None,
+    compiler: NetworkCompiler | None,
+    lowering: Lowering | None,
+) -> Iterator[str]:
+    """Yield the warnings for a search, given the compiler and class nodes that it used."""
+    for prop in () if model is None else model.properties:
+        if prop.vacuity_note and not prop.predicates:
+            yield f"{prop.name} was never evaluated: {prop.vacuity_note}"
+    verdicts = {} if exploration is None else exploration.verdicts
+    holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
+    if model is not None and exploration is not None and exploration.complete:
+        yield from coverage_warnings(model, exploration)
+    if compiler is not None:
+        yield from compiler.handler_warnings()
+    if lowering is not None:
+        yield from lowering.cost_notes()
+        if not verdicts or not all(map(path_of, verdicts.values())):
+            yield from lowering.warnings()
+    if compiler is not None and holding:
+        for name, scope in partially_applied_properties(compiler):
+            if name in holding:
+                yield f"{name} was {scope}: a parameter named after a node is that node"
+        if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
+            yield 'overlapping reconnects were not explored; use transport="tcp"'
+        for node, peer in islice(compiler.deferred_timers.items(), 1):
+            yield (
+                f"the timer of {node} for {peer} fired only while no message was in flight"
+                " between them; Network(early=N) allows N premature timeouts, and an explicit"
+                " Network(early=0) silences this warning"
+            )
+
+
+def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
+    """Yield the moves that never happen, and the properties that hold vacuously or only in part."""
+    unfired = set(exploration.unfired)
+    for index, step in enumerate(model.steps):
+        arguments = dict(step.arguments)
+        if (
+            index in unfired
+            and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
+            and not {"way", "budget"} & arguments.keys()
+            # Nodes of one class often differ in whether they ever have an action.
+            and not (step.action == "act" and exploration.steps_by_action["act"])
+        ):
+            call = ", ".join(f"{name}={value}" for name, value in arguments.items())
+            yield f"the move {step.action}({call}) never happens: it is enabled in no state"
+    for prop in model.properties:
+        verdict = exploration.verdicts[prop.name]
+        if isinstance(verdict, Holds) and verdict.but is not None:
+            yield f"{prop.name} holds vacuously: {verdict.but}"
+        if isinstance(verdict, Holds) and exploration.bounded and prop.kind in LIVENESS:
+            bounds = model.describe_bounds()
+            excluded = "raise an exception" if bounds == NO_EXCEPTION else f"leave {bounds}"
+            yield f"{prop.name}: executions that {excluded} were not checked"

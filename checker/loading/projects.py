@@ -1,0 +1,241 @@
+"""Import a user's model file together with its own modules, and hash their sources.
+
+Two models may have helper modules of the same name, and a file may be edited between two loads.
+So a project's modules are in `sys.modules` only while its code runs (`Project.imports`). Modules
+that the calling program has already imported are shared, so that classes keep their identity,
+unless one of them has been edited since or has the name of another file of this project.
+"""
+
+from __future__ import annotations
+
+import ast
+import importlib.util
+import linecache
+import os
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from hashlib import sha256
+from importlib.machinery import ModuleSpec, PathFinder
+from pathlib import Path
+from types import ModuleType
+from zipimport import zipimporter
+
+import roamcheck
+from roamcheck.checker.storage.files import FileError
+from roamcheck.nodes.analysis.origins import STANDARD_LIBRARY, is_user_path, top_level
+from roamcheck.nodes.errors import ModelError
+
+NEVER_HIDDEN = {"roamcheck", "__main__", "__mp_main__"}
+
+
+class Project:
+    """A model file, the folders from which it imports, and the modules loaded from them."""
+
+    def __init__(self, path: Path, module_name: str, roots: Sequence[Path]) -> None:
+        self.path, self.module_name = path, module_name
+        self.origin = str(path)  # identifies the model in traces, even if `path` is a copy
+        self.roots = list(dict.fromkeys(map(str, roots)))
+        self.fallback_roots = [os.getcwd()]  # searched after the installed packages
+        self.modules: dict[str, ModuleType] = {}
+        self.hidden: set[str] = set()  # the caller's top-level modules that it must not see
+        self.sources: dict[str, str] = {}  # SHA-256 by module name
+        self.is_active = False
+
+    @classmethod
+    def from_file(cls, file: str) -> Project:
+        """Return the project of a file, which may lie inside a package. Raises FileError."""
+        if not os.path.isfile(file):
+            raise FileError(f"{file}: no such file")
+        path = Path(file).resolve()
+        # A relative import shows that the folder is a package even without an __init__.py.
+        depth = max((getattr(node, "level", 0) for node in import_statements(path)), default=0)
+        root, packages = path.parent, list[str]()
+        while root.name and "." not in root.name:
+            if len(packages) >= depth and not (root / "__init__.py").is_file():
+                break
+            root, packages = root.parent, [root.name, *packages]
+        is_package = path.stem == "__init__" and packages
+        name = ".".join(packages if is_package else [*packages, path.stem.replace(".", "_")])
+        project = cls(path, name, [root])
+        if not any(file.stem in sys.stdlib_module_names for file in path.parent.glob("*.py")):
+            project.roots.append(str(path.parent))  # for `import sibling` inside a package
+        project.fallback_roots.insert(0, str(path.parent))
+        return project
+
+    @classmethod
+    def from_module(cls, name: str) -> Project | None:
+        """Return the project of a dotted module name, or None if there is no such module."""
+        forget_directory_listings()
+        spec = find_module(name, [os.getcwd(), *sys.path])
+        if spec is None or not (spec.origin or "").endswith(".py"):
+            return None
+        path = Path(str(spec.origin)).absolute()
+        return cls(
+            path.resolve(), name, [path.parents[name.count(".") + (path.stem == "__init__")]]
+        )
+
+    @contextmanager
+    def imports(self) -> Iterator[None]:
+        """Make the project's modules importable, and restore the caller's afterwards."""
+        if self.is_active:
+            yield
+            return
+        tops = self.hidden
+        saved = {n: m for n, m in sys.modules.items() if n in self.modules or top_level(n) in tops}
+        for name in saved:
+            del sys.modules[name]
+        before, path, no_bytecode = set(sys.modules), sys.path[:], sys.dont_write_bytecode
+        sys.modules.update(self.modules)
+        sys.path[:] = [*self.roots, *path, *self.fallback_roots]
+        if self.path.stem in sys.stdlib_module_names:  # a queue.py must not break the checker
+            sys.path.insert(0, STANDARD_LIBRARY)
+        initial_path = sys.path[:]
+        # Cached bytecode misses an edit that keeps the file's size within the same second.
+        sys.dont_write_bytecode = self.is_active = True
+        try:
+            yield
+        finally:
+            new = {name: sys.modules[name] for name in sys.modules.keys() - before}
+            self.modules |= {
+                n: m for n, m in new.items() if self.owns(n, m) and top_level(n) not in before
+            }
+            for name in self.modules:
+                sys.modules.pop(name, None)
+            sys.modules.update(saved)
+            self.roots[:0] = [entry for entry in sys.path if entry not in initial_path]
+            sys.path[:], sys.dont_write_bytecode, self.is_active = path, no_bytecode, False
+
+    def owns(self, name: str, module: ModuleType) -> bool:
+        """Return whether a module is the user's Python code, and not an installed library."""
+        if top_level(name) in NEVER_HIDDEN:
+            return False
+        attributes = getattr(module, "__dict__", {})
+        if file := attributes.get("__file__"):
+            return file.endswith(".py") and is_user_path(file)
+        return any(map(is_user_path, attributes.get("__path__") or ()))  # a namespace package
+
+    def import_model(self) -> ModuleType:
+        """Import the model file and record its sources. Raises whatever the file raises."""
+        forget_directory_listings()
+        linecache.checkcache()
+        files = self.find_sources()
+        # A neighbouring file may be imported dynamically, so another file must not stand in for it.
+        shadowed = {
+            file.stem
+            for file in self.path.parent.glob("*.py")
+            if (other := sys.modules.get(file.stem))
+            and self.owns(file.stem, other)
+            and is_outdated(other, file)
+        }
+        if shadowed or any(is_outdated(sys.modules.get(n), file) for n, file in files.items()):
+            self.hidden |= {*map(top_level, files), *shadowed} - NEVER_HIDDEN
+        self.sources = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
+        name = self.module_name
+        with self.imports():
+            if "." in name or self.path.stem == "__init__":
+                return importlib.import_module(name)
+            if name in sys.modules and not is_outdated(sys.modules[name], self.path):
+                return sys.modules[name]
+            # The file may have any name, even that of a standard module.
+            name = f"{name}_" if name in NEVER_HIDDEN or name in sys.stdlib_module_names else name
+            module = sys.modules[name] = self.modules[name] = ModuleType(name)
+            module.__file__ = str(self.path)
+            code = compile(self.path.read_bytes(), self.path, "exec", dont_inherit=True)
+            exec(code, vars(module))
+            return module
+
+    def add_dynamic_sources(self) -> None:
+        """Also hash the modules that no import statement names, such as plug-ins."""
+        for name, file in self.imported_files().items():
+            if name not in self.sources and is_user_path(str(file)):
+                self.sources[name] = sha256(file.read_bytes()).hexdigest()
+
+    def imported_files(self) -> dict[str, Path]:
+        """Return the files of the modules that the project has imported so far."""
+        files = {name: vars(module).get("__file__") for name, module in self.modules.items()}
+        return {name: Path(file) for name, file in files.items() if file and os.path.isfile(file)}
+
+    def matches_files(self) -> bool:
+        """Return whether no source file has been edited or deleted since the model was imported."""
+        files = self.imported_files() | self.find_sources() if self.path.is_file() else {}
+        hashes = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
+        return self.sources.items() <= hashes.items()
+
+    def find_sources(self) -> dict[str, Path]:
+        """Return the user's files that the model imports, transitively, also inside functions."""
+        search_path = [*self.roots, *sys.path, *self.fallback_roots]
+        is_standard = self.module_name in sys.stdlib_module_names
+        first = f"{self.module_name}_" if is_standard else self.module_name
+        files, queue, visited = {first: self.path}, [first], {first}
+        for importer in queue:  # the queue grows during the loop
+            for name in imported_names(importer, files[importer]):
+                top = top_level(name)
+                is_library = top in sys.stdlib_module_names and top in sys.modules
+                if name in visited or top in NEVER_HIDDEN or is_library:
+                    continue
+                visited.add(name)
+                origin = getattr(find_module(name, search_path), "origin", None) or ""
+                is_own = is_user_path(origin) or top == top_level(self.module_name)
+                if is_own and origin.endswith(".py") and os.path.isfile(origin):
+                    files[name] = Path(origin)
+                    queue.append(name)
+        return files
+
+
+def forget_directory_listings() -> None:
+    """Make imports see new files, without reading archives again: a Spark worker has large ones."""
+    finders = sys.path_importer_cache
+    archives = {p: finders.pop(p) for p, f in [*finders.items()] if isinstance(f, zipimporter)}
+    importlib.invalidate_caches()
+    finders.update(archives)
+
+
+def is_outdated(module: ModuleType | None, file: Path) -> bool:
+    """Return whether an imported module may differ from the current contents of `file`."""
+    if module is None:
+        return False
+    imported = vars(module).get("__file__")
+    if not imported or Path(imported).resolve() != file.resolve():
+        return True
+    return file.stat().st_mtime >= roamcheck._IMPORT_TIME
+
+
+def find_module(name: str, search_path: Sequence[str]) -> ModuleSpec | None:
+    """Locate a module without importing it or its parent packages."""
+    top, *parts = name.split(".")
+    spec = PathFinder.find_spec(top, search_path)
+    if spec is None:  # an editable install may have its own finder
+        try:
+            spec = importlib.util.find_spec(top)
+        except (ImportError, ValueError):
+            return None
+    for part in parts:
+        if spec is None or spec.submodule_search_locations is None:
+            return None
+        spec = PathFinder.find_spec(part, [*spec.submodule_search_locations])
+    return spec
+
+
+def import_statements(path: Path) -> list[ast.Import | ast.ImportFrom]:
+    try:
+        tree = ast.parse(path.read_bytes())
+    except (SyntaxError, ValueError):
+        return []  # importing the file reports the error
+    except OSError as error:
+        raise ModelError(f"{path}: cannot be read: {error.strerror}") from None
+    return [node for node in ast.walk(tree) if isinstance(node, ast.Import | ast.ImportFrom)]
+
+
+def imported_names(module: str, path: Path) -> Iterator[str]:
+    """Yield every name that may be a module imported by `module`, with its parent packages."""
+    package = module.split(".") if path.stem == "__init__" else module.split(".")[:-1]
+    targets = [package]
+    for node in import_statements(path):
+        base = []
+        if isinstance(node, ast.ImportFrom):
+            base = package[: len(package) - node.level + 1] if node.level else []
+            base += node.module.split(".") if node.module else []
+        targets += [base + alias.name.split(".") for alias in node.names]
+    for parts in targets:
+        yield from (".".join(parts[:length]) for length in range(1, len(parts) + 1))

@@ -1,0 +1,111 @@
+"""Format proof results and counterexamples to induction as text and as JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from roamcheck.checker.pubsub.presenter.changes import diff_states, format_slot
+from roamcheck.model.encoding import to_data
+from roamcheck.spec.messages import describe
+
+from .induction import LinkCounterexample, StepCounterexample
+from .prover import ALL_STRENGTHENINGS, EXCLUSIONS, Proof
+from .witness import NoWitness, Witness
+
+
+def format_counterexample(example: StepCounterexample | LinkCounterexample) -> Iterator[str]:
+    """Yield the lines that describe a counterexample to induction."""
+    if isinstance(example, LinkCounterexample):
+        yield example.reaction
+        yield from (f"  {line}" for line in example.lines)
+        return
+    assumptions = "".join(f", {name} = {value}" for name, value in example.assumptions.items())
+    taken = f" takes {describe(example.message)}" if example.message is not None else ""
+    yield f"{example.reaction}: {example.step}{taken}{assumptions}"
+    for slot in example.slots:
+        spec, value = example.model.layout.slots[slot], example.before[slot]
+        if (
+            spec.name == "(environment)"
+            or value == ()
+            or (example.message is not None and value == (example.message,))
+        ):
+            continue
+        for line in format_slot(value):
+            yield f"  before  {spec.name}: {line}"
+    for change in diff_states(example.model, example.before, example.after):
+        yield f"  change  {change}"
+    yield f"  fails   {example.violation}"
+
+
+def as_record(proof: Proof) -> dict[str, Any]:
+    """Return the `--json` record of a proof. Everything except `seconds` is deterministic."""
+    reached = proof.reached
+    return {
+        "protocol": proof.protocol,
+        "readings": dict(proof.readings),
+        "set": proof.label,
+        **({"mutant": proof.mutant} if proof.mutant is not None else {}),
+        "property": proof.property,
+        "verdict": proof.verdict,
+        "why": proof.reason,
+        "strengthening": list(ALL_STRENGTHENINGS[proof.property]),
+        "except": EXCLUSIONS.get(proof.property),
+        "rests_on": list(proof.unproved_assumptions),
+        "paths": proof.paths,
+        "reactions": dict(proof.reactions),
+        "paths_of": proof.reused_from or None,
+        "seconds": round(proof.seconds, 2),
+        "counterexamples": [_counterexample_record(example) for example in proof.counterexamples],
+        "explorer": None if reached is None else _witness_record(reached),
+    }
+
+
+def _counterexample_record(example: StepCounterexample | LinkCounterexample) -> dict[str, Any]:
+    if isinstance(example, LinkCounterexample):
+        violation = {
+            "conjunct": example.violation.conjunct,
+            "values": dict(example.violation.values),
+        }
+        return {
+            "reaction": example.reaction,
+            "of_the_property_itself": example.violates_property,
+            "breach": violation,
+            "told": list(example.lines),
+        }
+    return {
+        "reaction": example.reaction,
+        "step": str(example.step),
+        "assumptions": dict(example.assumptions),
+        "of_the_property_itself": example.violates_property,
+        "breach": {
+            "conjunct": example.violation.conjunct,
+            "values": dict(example.violation.values),
+        },
+        "message": to_data(example.message) if example.message is not None else None,
+        "before": {
+            example.model.layout.slots[slot].name: to_data(example.before[slot])
+            for slot in example.slots
+        },
+        "after": {
+            example.model.layout.slots[slot].name: to_data(example.after[slot])
+            for slot in example.slots
+        },
+    }
+
+
+def _witness_record(reached: Witness | NoWitness) -> dict[str, Any]:
+    if isinstance(reached, Witness):
+        return {
+            "reached": True,
+            "scenario": reached.scenario,
+            "radio": reached.radio,
+            "length": reached.length,
+            "breach": str(reached.violation),
+        }
+    return {
+        "reached": False,
+        "scenarios": reached.scenarios,
+        "states": reached.states,
+        "states_of_each": reached.max_states,
+    }

@@ -1,0 +1,472 @@
+"""The inductive step: does every transition preserve a strengthened invariant?
+
+The induction hypothesis is a property's own predicate plus auxiliary invariants (`STRENGTHENING`).
+Each transition is executed symbolically from every local state of a universe. A path that breaks
+the hypothesis is a counterexample to induction. Before it is reported, it is made concrete and
+confirmed with the reference semantics.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, cast
+
+from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.interface import Disabled, Model, Slot, State, Step, StepContext, fire
+from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.model.pubsub.properties import predicates
+from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec import properties as p
+from roamcheck.spec.messages import (
+    Bmig,
+    Bquery,
+    Bsub,
+    Filters,
+    Message,
+    Mig,
+    Pub,
+    Rep,
+    Sub,
+    SubscriberId,
+    Uns,
+    kind,
+)
+from roamcheck.spec.state import Broker, Subscriber
+
+from .symbolic import Infeasible, Oracle, concrete, paths
+from .universe import LocalStep, SlotMap, StepInput, Universe
+
+WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE = (
+    "well-formed",
+    "one-next-hop",
+    "timestamp-bound",
+    "timestamps-never-go-back",
+)
+LOCAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE)
+RAISED = "the step raises no exception"
+
+STRENGTHENING: Mapping[str, tuple[str, ...]] = {
+    WELL_FORMED: (
+        ("subscribers send only SUB, UNS and MIG about themselves; publishers send only PUB"),
+        (
+            "subscribers receive only PUB, REP and FILTERS; only PUB and REP are returned to"
+            " their sender; brokers do not send FILTERS to each other"
+        ),
+        "a subscriber's filters and its current or last broker exist",
+    ),
+    ONE_NEXT_HOP: ("well-formed",),
+    TIMESTAMP_BOUND: (
+        "well-formed",
+        (
+            "in every in-flight SUB, UNS, MIG, BMIG, BQUERY and BSUB, the t of subscriber s"
+            " is at most the send counter of s"
+        ),
+        "in-flight hop counts are at least 0, and at least 1 for subscribers in BMIG and BSUB",
+        "the send counter of s is non-negative and never decreases",
+    ),
+    MONOTONE: ("well-formed",),
+}
+LINK_ASSUMPTION = "messages arrive only over links that are up: a link that goes down is emptied"
+
+PropertyViolation = tuple[str, Violation]  # also for a violation of the property's strengthening
+
+
+@dataclass(frozen=True)
+class StepEffect:
+    """The slot values before and after a step, and the messages that it sent."""
+
+    slot_map: SlotMap
+    step: Step
+    before: Mapping[Slot, Any]
+    after: StepContext
+
+
+@dataclass(frozen=True)
+class StepCounterexample:
+    """A counterexample to induction: a concrete step that breaks the induction hypothesis."""
+
+    property: str
+    violates_property: bool  # False if only its strengthening is violated
+    reaction: str
+    violation: Violation
+    model: Model
+    step: Step
+    assumptions: Mapping[str, str]
+    slots: tuple[Slot, ...]  # those that the step touches
+    message: Message | None
+    before: State
+    after: State
+
+
+@dataclass(frozen=True)
+class LinkCounterexample:
+    """A counterexample to induction for an invariant of two adjacent brokers, as lines of text."""
+
+    property: str
+    violates_property: bool
+    reaction: str
+    violation: Violation
+    lines: tuple[str, ...]
+
+
+@dataclass
+class InductionResult:
+    """The path counts and counterexamples of the inductive step over one universe."""
+
+    paths: dict[str, int] = field(default_factory=dict)  # by reaction
+    # by property, reaction and conjunct
+    counterexamples: dict[tuple[str, str, str], StepCounterexample | LinkCounterexample] = field(
+        default_factory=dict
+    )
+    queries: int = 0
+
+
+# ---- the induction hypothesis --------------------------------------------------------------------
+
+
+def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[PropertyViolation]:
+    """Yield the violations of `properties` after a step, assuming that they held before it.
+
+    Works on both symbolic and concrete integers.
+    """
+    world, universe, channels, return_slots = (
+        effect.slot_map.world,
+        effect.slot_map.existing,
+        effect.slot_map.channels,
+        effect.slot_map.returned,
+    )
+    for b, slot in world.broker.items():
+        if slot in effect.after:
+            yield from broker_violations(
+                effect,
+                effect.before[slot],
+                effect.after[slot],
+                universe,
+                properties,
+                is_volatile_crash(effect.step, b),
+            )
+    for slot in world.subscriber.values():
+        if slot in effect.after:
+            yield from subscriber_violations(
+                effect.before[slot], effect.after[slot], universe, properties
+            )
+    clocks = {
+        s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
+    }
+    for slot, messages in effect.after.sent.items():
+        for m in messages if slot in channels or slot in return_slots else ():
+            if WELL_FORMED in properties and (
+                violation := p.well_formed_channel((m,), universe, world.rules)
+                or misrouted_message(m, channels.get(slot), world)
+            ):
+                yield WELL_FORMED, violation
+            if TIMESTAMP_BOUND in properties and (violation := message_bound_violation(m, clocks)):
+                yield TIMESTAMP_BOUND, violation
+
+
+def is_volatile_crash(step: Step, b: str) -> bool:
+    """Return whether the step erases the state of broker `b`."""
+    return (
+        step.action == "crash"
+        and dict(step.arguments)["state"] == "volatile"
+        and dict(step.arguments)["broker"] == b
+    )
+
+
+def broker_violations(
+    effect: StepEffect,
+    before: Broker,
+    after: Broker,
+    universe: p.Universe,
+    properties: Sequence[str],
+    was_erased: bool,
+) -> Iterator[PropertyViolation]:
+    """Yield the violations in a broker's new state, skipping fields that the step left alone."""
+    unchanged = {
+        name: ()
+        for name in ("routing", "timestamps", "queues")
+        if getattr(after, name) is getattr(before, name)
+    }
+    changed = replace(after, **cast(Any, unchanged))
+    world = effect.slot_map.world
+    if WELL_FORMED in properties and (
+        violation := p.well_formed_broker(changed, universe, world.rules)
+    ):
+        yield WELL_FORMED, violation
+    if (
+        ONE_NEXT_HOP in properties
+        and "routing" not in unchanged
+        and p.one_next_hop(before) is None
+        and (violation := p.one_next_hop(after))
+    ):
+        yield ONE_NEXT_HOP, violation
+    for s, slot in world.subscriber.items() if "timestamps" not in unchanged else ():
+        if TIMESTAMP_BOUND in properties:
+            clock = effect.after.get(slot, effect.before[slot])
+            if violation := p.timestamp_bound(changed, clock):
+                yield TIMESTAMP_BOUND, violation
+        if MONOTONE in properties and not was_erased and after.stamp(s).t < before.stamp(s).t:
+            details = (
+                ("broker", str(before.me)),
+                ("subscriber", str(s)),
+                ("T_i(s).t", f"{before.stamp(s).t} → {after.stamp(s).t}"),
+            )
+            yield MONOTONE, Violation("T_i(s).t never decreases", details)
+
+
+def subscriber_violations(
+    before: Subscriber, after: Subscriber, universe: p.Universe, properties: Sequence[str]
+) -> Iterator[PropertyViolation]:
+    """Yield the violations in a subscriber's new state."""
+    if WELL_FORMED in properties:
+        if after.wants is not before.wants and not universe.filters.issuperset(after.wants):
+            yield (
+                WELL_FORMED,
+                Violation(
+                    "a subscriber wants filters that exist",
+                    (("subscriber", before.me), ("wants", ", ".join(after.wants))),
+                ),
+            )
+        if after.broker is not None and after.broker not in universe.brokers:
+            yield (
+                WELL_FORMED,
+                Violation(
+                    "a subscriber is at a broker that exists",
+                    (("subscriber", before.me), ("broker", after.broker)),
+                ),
+            )
+    if TIMESTAMP_BOUND in properties and after.sent < before.sent:
+        yield (
+            TIMESTAMP_BOUND,
+            Violation(
+                "the send counter of s never decreases",
+                (("subscriber", before.me), ("sent", f"{before.sent} → {after.sent}")),
+            ),
+        )
+
+
+def misrouted_message(m: Message, channel: Channel | None, world: World) -> Violation | None:
+    """Check that a message is allowed on its channel, which strengthens `well-formed`.
+
+    `channel` is None for a message that is returned to its sender.
+    """
+    if channel is None:
+        is_allowed = isinstance(m, Pub | Rep)
+    elif channel[0] in world.publisher:
+        is_allowed = isinstance(m, Pub) and not m.sent_for
+    elif channel[0] in world.subscriber:
+        is_allowed = isinstance(m, Sub | Uns | Mig) and (
+            m.subscriber == channel[0] or not world.rules.names_subscribers
+        )
+    elif channel[1] in world.subscriber:
+        is_allowed = isinstance(m, Pub | Rep | Filters)
+    else:
+        is_allowed = type(m) in world.protocol.handlers
+    if is_allowed:
+        return None
+    u, v = channel if channel is not None else ("a link", "the sender")
+    return Violation(
+        "the message is allowed on its channel", (("from", u), ("to", v), ("message", kind(m)))
+    )
+
+
+def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, int]) -> Violation | None:
+    """Return a violation if a hop count h in message `m` is too low, or a sequence number t exceeds
+    its subscriber's send counter in `clocks`. Strengthens `timestamp-bound`.
+    """
+    for s, t, h, min_hops in message_timestamps(m):
+        if t > clocks[s]:
+            return Violation(
+                "an in-flight t is at most the send counter of s",
+                (("subscriber", s), ("t", str(t)), ("sent", str(clocks[s]))),
+            )
+        if h < min_hops:
+            return Violation(
+                f"an in-flight hop count is at least {min_hops}", (("subscriber", s), ("h", str(h)))
+            )
+    if isinstance(m, Bmig | Bsub) and m.h < 0:
+        return Violation("an in-flight hop count is at least 0", (("h", str(m.h)),))
+    return None
+
+
+def message_timestamps(m: Message) -> Iterator[tuple[SubscriberId, int, int, int]]:
+    """Yield (subscriber, sequence number, hop count, least valid hop count) for every timestamp in
+    the message.
+    """
+    match m:
+        case Sub(_, s, t, h) | Uns(_, s, t, h) | Mig(s, _, t, h) | Bquery(s, t, h):
+            yield s, t, h, 0
+        case Bmig(children, others, _):
+            for s, t, h in (*children, *others):
+                yield s, t, h, 1
+        case Bsub(s, _, stamp, _):
+            yield s, stamp.t, stamp.h, 1
+
+
+# ---- the induction -------------------------------------------------------------------------------
+
+
+def induct(
+    universe: Universe,
+    properties: Sequence[str],
+    oracle: Oracle | None = None,
+    observe: Callable[[int], None] = lambda paths: None,
+    result: InductionResult | None = None,
+) -> InductionResult:
+    """Check every symbolic path of every transition in the universe. Raises Undecided.
+
+    `result` is updated in place, so it survives a timeout. A reused oracle keeps its query cache.
+    """
+    result, oracle = result if result is not None else InductionResult(), oracle or Oracle()
+    queries_before = oracle.queries
+    for local in universe.local_steps:
+        overlays = universe.overlays_for(local.step)
+
+        def run(
+            oracle: Oracle, local: LocalStep = local, overlays: Sequence[Overlay] = overlays
+        ) -> tuple[StepInput, list[PropertyViolation]] | None:
+            return execute_step(universe, local, oracle, overlays, properties)
+
+        for outcome in paths(run, oracle) if overlays else ():
+            if outcome is None:
+                continue
+            frame, violations = outcome
+            name = transition_label(local.step, frame.head, universe.world)
+            result.paths[name] = result.paths.get(name, 0) + 1
+            for failed, violation in violations:
+                if (failed, name, violation.conjunct) not in result.counterexamples:
+                    result.counterexamples[failed, name, violation.conjunct] = (
+                        confirm_counterexample(
+                            universe, frame, oracle, failed, violation, name, properties
+                        )
+                    )
+            if sum(result.paths.values()) % 500 == 0:
+                observe(sum(result.paths.values()))
+    result.queries = oracle.queries - queries_before
+    return result
+
+
+def execute_step(
+    universe: Universe,
+    local: LocalStep,
+    oracle: Oracle,
+    overlays: Sequence[Overlay],
+    properties: Sequence[str],
+) -> tuple[StepInput, list[PropertyViolation]] | None:
+    """Execute one symbolic path of a step; return its input and violations, or None if disabled."""
+    frame = universe.step_input(local, oracle, overlays)
+    if frame is None:
+        return None
+    try:
+        context = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
+        disabled = local.step.act(context)
+    except (Infeasible, Undecided):
+        raise
+    except Exception as error:  # raised by the handler under proof
+        return frame, [
+            (name, Violation(RAISED, (("raised", type(error).__name__),))) for name in properties
+        ]
+    if disabled is not None:
+        return None
+    effect = StepEffect(universe.slot_map, local.step, frame.values, context)
+    return frame, list(step_violations(effect, properties))
+
+
+def transition_label(step: Step, head: Message | None, world: World) -> str:
+    """Name the kind of transition, such as "SUB from a broker" or "crash volatile"."""
+    arguments = dict(step.arguments)
+    if head is None:
+        client = (
+            "publisher" if step.action in ("attach", "detach") and "publisher" in arguments else ""
+        )
+        return " ".join(filter(None, (step.action, arguments.get("state", client))))
+    if step.action != "deliver":
+        return f"{step.action} {kind(head)}"
+    if arguments["to"] in world.subscriber:
+        return f"{kind(head)} to a subscriber"
+    sender = (
+        "its subscriber"
+        if arguments["from"] in world.subscriber
+        else "its publisher"
+        if arguments["from"] in world.publisher
+        else "a broker"
+    )
+    return f"{kind(head)} from {sender}"
+
+
+def confirm_counterexample(
+    universe: Universe,
+    frame: StepInput,
+    oracle: Oracle,
+    failed: str,
+    violation: Violation,
+    name: str,
+    properties: Sequence[str],
+) -> StepCounterexample:
+    """Replay the current symbolic path on concrete integers with the reference semantics.
+
+    Raises Undecided if the violation is not reproduced.
+    """
+    solution = oracle.solution()
+    values = {slot: concrete(value, solution) for slot, value in frame.values.items()}
+    head, step, model = concrete(frame.head, solution), frame.local.step, universe.model
+    if frame.takes is not None:
+        values[frame.takes] = (head,)
+    before = universe.state(values)
+    if violation.conjunct == RAISED:
+        return StepCounterexample(
+            failed,
+            True,
+            name,
+            violation,
+            model,
+            step,
+            universe.assumptions,
+            touched_slots(frame),
+            head,
+            before,
+            before,
+        )
+    after = fire(model, step, before)
+    context = StepContext(((slot, before[slot]) for slot in frame.reads), head)
+    if isinstance(after, Disabled) or step.act(context) is not None:
+        raise Undecided(f"{step}: a counterexample to induction cannot be fired")
+    effect = StepEffect(universe.slot_map, step, dict(enumerate(before)), context)
+    reproduced = next(
+        (
+            candidate
+            for prop, candidate in step_violations(effect, properties)
+            if (prop, candidate.conjunct) == (failed, violation.conjunct)
+        ),
+        None,
+    )
+    if reproduced is None:
+        raise Undecided(
+            f"{step}: a counterexample to induction is not reproduced by concrete replay:"
+            f" {violation}"
+        )
+    violates_property = failed == MONOTONE or any(
+        predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced
+        for predicate in predicates(universe.world, failed)
+    )
+    return StepCounterexample(
+        failed,
+        violates_property,
+        name,
+        reproduced,
+        model,
+        step,
+        universe.assumptions,
+        touched_slots(frame),
+        head,
+        before,
+        after,
+    )
+
+
+def touched_slots(frame: StepInput) -> tuple[Slot, ...]:
+    """Return the slots that a step reads or consumes from."""
+    return tuple(dict.fromkeys((*([frame.takes] if frame.takes is not None else []), *frame.reads)))

@@ -1,0 +1,209 @@
+"""Inductive proof of `no-hop-cycle` for any number of brokers, topology changes and losses.
+
+The proof is a ranking argument: a strict order holds between each broker and its next hop, so next
+hops cannot form a cycle. The handlers of `spec/heartbeats.py` run symbolically on one broker
+together with its parent or a child. Rounds are symbolic integers, and only the relative priority of
+leaders matters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple, cast
+
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec.heartbeats import Heartbeat, Member, priority
+from roamcheck.spec.messages import BrokerId
+from roamcheck.spec.readings import Readings
+
+from .induction import InductionResult, LinkCounterexample
+from .symbolic import Oracle, SymbolicInt, concrete, paths
+
+NO_HOP_CYCLE = "no-hop-cycle"
+RANK_ORDER = (
+    "a non-leader next hop ranks above its follower: by newer round, then by better leader,"
+    " then by earlier acceptance"
+)
+LEADER_IS_CURRENT = (
+    "if a leader's follower knows the current round, so does the leader, with at least the"
+    " same priority"
+)
+SENDER_IS_CURRENT = "the sender of a current heartbeat knows that heartbeat or a better one"
+ROUNDS_ADD_UP = "a follower's newest round plus its missed rounds equals the current round"
+STRENGTHENING = (RANK_ORDER, LEADER_IS_CURRENT, SENDER_IS_CURRENT, ROUNDS_ADD_UP)
+SCOPE = (
+    "any number of brokers, any radio topology and any limit on missed rounds",
+    "heartbeats are lost, or received in the period in which they were sent",
+)
+EXCLUSIONS = (
+    "late heartbeats and volatile crashes; both can cause cycles (scenarios late-heartbeat"
+    " and forgetful-broker)"
+)
+LEADER_NAMES = tuple(
+    map(BrokerId, ("b1", "b2", "b3"))
+)  # no more than three leaders are ever compared
+ME, OTHER = BrokerId("b8"), BrokerId("b9")
+
+
+class TimedMember(NamedTuple):
+    """A broker with a monotonic ghost variable: the time when it last accepted a heartbeat."""
+
+    member: Member
+    accepted_at: SymbolicInt
+
+
+def outranks_or_equals(leader: BrokerId, other: BrokerId) -> bool:
+    """Return whether `leader` is `other` or wins an election against it."""
+    return priority(leader) <= priority(other)
+
+
+def round_violation(timed: TimedMember, now: int) -> str | None:
+    """Return the violated conjunct unless a broker's newest heartbeat round plus its missed rounds
+    equals the current round `now`. A leader's round need only be at most `now`.
+    """
+    member = timed.member
+    is_consistent = (
+        member.newest <= now if member.hop is None else member.newest + member.missed == now
+    )
+    return None if is_consistent else ROUNDS_ADD_UP
+
+
+def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | None:
+    """Return the violated conjunct unless `hop`, the parent of `follower`, ranks above it: by newer
+    heartbeat round, then better leader, then earlier acceptance. This rules out cycles.
+    """
+    child, parent = follower.member, hop.member
+    if parent.hop is None:
+        fresh = parent.newest == now and outranks_or_equals(parent.leader, child.leader)
+        return None if child.newest < now or fresh else LEADER_IS_CURRENT
+    if parent.newest > child.newest:
+        return None
+    if parent.newest < child.newest or not outranks_or_equals(parent.leader, child.leader):
+        return RANK_ORDER
+    return (
+        None
+        if parent.leader != child.leader or hop.accepted_at < follower.accepted_at
+        else RANK_ORDER
+    )
+
+
+def sender_violation(sender: TimedMember, beat: Heartbeat, now: int) -> str | None:
+    """Return the violated conjunct if an in-flight heartbeat is ahead of its sender or stale."""
+    knows = sender.member.newest == now and outranks_or_equals(sender.member.leader, beat.leader)
+    return None if knows and beat.round == now else SENDER_IS_CURRENT
+
+
+# ---- transitions ---------------------------------------------------------------------------------
+
+RECEIVE_HEARTBEAT = "a broker hears a heartbeat"
+START_ROUND = "a leader begins a round"
+BECOME_LEADER = "a broker that has missed too many rounds leads"
+NEXT_PERIOD = "the next period begins"
+# The role of the second broker: it sent the heartbeat, follows the acting broker, or has yet to
+# receive that broker's heartbeat.
+SENDER, FOLLOWER, RECEIVER = "its sender", "a follower", "a hearer"
+CASES = (
+    (RECEIVE_HEARTBEAT, SENDER),
+    *(
+        (reaction, FOLLOWER)
+        for reaction in (RECEIVE_HEARTBEAT, START_ROUND, BECOME_LEADER, NEXT_PERIOD)
+    ),
+    *((reaction, RECEIVER) for reaction in (RECEIVE_HEARTBEAT, START_ROUND, BECOME_LEADER)),
+)
+
+
+def induct(
+    readings: Readings, oracle: Oracle, observe: Callable[[int], None], result: InductionResult
+) -> None:
+    """Add each transition's path count and first counterexamples to `result`. Raises Undecided."""
+    for reaction, other_role in CASES:
+        for details, conjunct in paths(
+            partial(check_transition, reaction, other_role, readings), oracle
+        ):
+            result.paths[reaction] = result.paths.get(reaction, 0) + 1
+            if (
+                conjunct is not None
+                and (NO_HOP_CYCLE, reaction, conjunct) not in result.counterexamples
+            ):
+                solution = oracle.solution()
+                lines = tuple(f"{label:<8}{concrete(value, solution)}" for label, value in details)
+                result.counterexamples[NO_HOP_CYCLE, reaction, conjunct] = LinkCounterexample(
+                    NO_HOP_CYCLE,
+                    conjunct == RANK_ORDER,
+                    reaction,
+                    Violation(conjunct, (("beside", other_role),)),
+                    (*lines, f"fails   {conjunct}"),
+                )
+        observe(sum(result.paths.values()))
+
+
+def check_transition(
+    reaction: str, other_role: str, readings: Readings, oracle: Oracle
+) -> tuple[list[tuple[str, object]], str | None]:
+    """Execute one symbolic path of a transition, assuming that the invariant holds before it.
+
+    Return the labelled values to display, and the first violated conjunct, if any.
+    """
+    now, misses = cast(int, oracle.symbol("now")), cast(int, oracle.symbol("misses"))
+    oracle.assume_at_most(1, misses)
+    me, other = symbolic_broker(oracle, ME, OTHER), symbolic_broker(oracle, OTHER, ME)
+    details: list[tuple[str, object]] = [("now", now), ("misses", misses), ("before", me.member)]
+    sent = (
+        Heartbeat(oracle.pick(LEADER_NAMES), now) if other_role == RECEIVER else None
+    )  # still in flight
+    if other_role != RECEIVER:
+        details.append((other_role, other.member))
+        oracle.assume(round_violation(other, now) is None)
+    if other_role == FOLLOWER:
+        oracle.assume(other.member.hop == ME and rank_violation(other, me, now) is None)
+    oracle.assume(
+        round_violation(me, now) is None
+        and (sent is None or sender_violation(me, sent, now) is None)
+    )
+    i, after, sends = me.member, me, sent
+    if reaction == RECEIVE_HEARTBEAT:
+        beat = Heartbeat(oracle.pick(LEADER_NAMES), now)
+        details.append(("hears", beat))
+        oracle.assume(other_role != SENDER or sender_violation(other, beat, now) is None)
+        oracle.assume(i.takes(beat, now, misses, readings))
+        after, sends = TimedMember(i.follows(beat, OTHER), oracle.symbol("later")), sent or beat
+        oracle.assume_at_most(me.accepted_at + 1, after.accepted_at)
+        oracle.assume_at_most(other.accepted_at + 1, after.accepted_at)
+    elif reaction == START_ROUND:
+        oracle.assume(i.hop is None and i.newest < now)
+        after, sends = me._replace(member=i.begins(now)), sent or Heartbeat(i.leader, now)
+    elif reaction == BECOME_LEADER:
+        oracle.assume(i.hop is not None and i.missed > misses)
+        after = me._replace(member=i.stands(now))
+    else:
+        me, other = (end_period(known, now, misses, oracle) for known in (me, other))
+        after, now = me, now + 1
+    details.append(("after", after.member))
+    violations = [round_violation(after, now)]
+    violations += [sender_violation(after, sends, now)] if sends is not None else []
+    violations += [rank_violation(after, other, now)] if other_role == SENDER else []
+    violations += [rank_violation(other, after, now)] if other_role == FOLLOWER else []
+    return details, next(filter(None, violations), None)
+
+
+def symbolic_broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> TimedMember:
+    """Return an arbitrary broker that leads, follows `hop` or follows a third broker."""
+    leader, hops = oracle.pick(LEADER_NAMES), (None, hop, BrokerId("b7"))
+    newest, missed = (
+        cast(int, oracle.symbol(f"{label} {name}"))
+        for label in ("the newest round of", "missed by")
+    )
+    oracle.assume_at_most(0, missed)
+    member = Member(name, leader, oracle.pick(hops), newest, missed)
+    return TimedMember(member, oracle.symbol(f"when {name} took it"))
+
+
+def end_period(timed: TimedMember, now: int, misses: int, oracle: Oracle) -> TimedMember:
+    """Advance a broker to the next heartbeat period, assuming that it has no round or election to
+    start. `now` is the current round and `misses` the number of missed heartbeats tolerated.
+    """
+    member = timed.member
+    oracle.assume(member.newest == now if member.hop is None else member.missed <= misses)
+    return timed._replace(member=replace(member, missed=member.missed + (member.hop is not None)))

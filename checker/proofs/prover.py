@@ -1,0 +1,344 @@
+"""Prove a protocol's invariants by induction; if that fails, search for a reachable violation."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, fields
+from functools import partial
+
+from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
+from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.properties import PROPERTIES, not_applicable
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
+from roamcheck.spec.readings import NAMED_SETS, Readings
+from roamcheck.spec.state import Broker
+
+from . import arrow_links, next_hops
+from .induction import (
+    LOCAL_PROPERTIES,
+    MONOTONE,
+    ONE_NEXT_HOP,
+    STRENGTHENING,
+    TIMESTAMP_BOUND,
+    WELL_FORMED,
+    InductionResult,
+    LinkCounterexample,
+    StepCounterexample,
+    induct,
+)
+from .next_hops import NO_HOP_CYCLE
+from .symbolic import Oracle
+from .universe import Universe, universes
+from .witness import NoWitness, Witness, find_witness
+
+PROVED, VIOLATED, NOT_INDUCTIVE = "proved", "violated", "not-inductive"
+UNKNOWN, NOT_APPLICABLE = "unknown", "not-applicable"
+ARROW = "arrow"
+PROVABLE = (*LOCAL_PROPERTIES, ARROW, NO_HOP_CYCLE)
+ALL_STRENGTHENINGS = {
+    **STRENGTHENING,
+    ARROW: arrow_links.STRENGTHENING,
+    NO_HOP_CYCLE: next_hops.STRENGTHENING,
+}
+EXCLUSIONS = {
+    MONOTONE: "volatile crashes, which erase T_i by design",
+    NO_HOP_CYCLE: next_hops.EXCLUSIONS,
+}
+# Proved in one pass, over unconstrained integers. timestamp-bound needs its own hypothesis.
+STRUCTURAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, MONOTONE)
+
+
+@dataclass
+class Proof:
+    """The result of trying to prove one property of one protocol."""
+
+    protocol: str
+    readings: Mapping[str, str]
+    label: str  # of the readings
+    property: str
+    verdict: str
+    reason: str = ""  # why the property is not applicable, or the proof is incomplete
+    unproved_assumptions: tuple[str, ...] = ()
+    paths: int = 0
+    reactions: Mapping[str, int] = field(default_factory=dict)
+    counterexamples: Sequence[StepCounterexample | LinkCounterexample] = ()
+    reached: Witness | NoWitness | None = None
+    # Another protocol with the same handlers and relevant readings, whose proof was reused.
+    reused_from: str = ""
+    seconds: float = 0.0
+    mutant: str | None = None
+
+
+@dataclass
+class _CachedInduction:
+    """Induction results, with the readings that they depend on."""
+
+    protocol: Protocol
+    readings: Mapping[str, object]
+    results: list[InductionResult]
+
+
+@dataclass
+class Prover:
+    """Proves properties, reusing results between protocols that share handlers and readings."""
+
+    mutant: str | None = None
+    deadline: float | None = None  # a time.monotonic() value
+    observe: Callable[[str], None] = lambda text: None
+    _cache: dict[tuple[object, ...], list[_CachedInduction]] = field(default_factory=dict)
+
+    def prove(
+        self, protocol: str, readings: Readings, label: str, names: Sequence[str] = PROVABLE
+    ) -> Iterator[Proof]:
+        """Yield a result for each property in `names`, in the order of `PROVABLE`."""
+        definition = KNOWN_PROTOCOLS[protocol]
+        selected = [name for name in PROVABLE if name in names]
+        skipped = {
+            name: reason
+            for name in selected
+            if (
+                reason := why_not_applicable(name, definition)
+                or why_readings_unsupported(name, readings)
+            )
+            is not None
+        }
+        groups = {
+            name: (
+                (name,)
+                if name in (TIMESTAMP_BOUND, ARROW, NO_HOP_CYCLE)
+                else tuple(
+                    n for n in STRUCTURAL_PROPERTIES if why_not_applicable(n, definition) is None
+                )
+            )
+            for name in selected
+        }
+        for name in selected:
+            proof = Proof(
+                protocol,
+                readings.as_dict(protocol),
+                label,
+                name,
+                NOT_APPLICABLE,
+                skipped.get(name, ""),
+                mutant=self.mutant,
+            )
+            yield (
+                proof
+                if name in skipped
+                else self._prove_property(proof, definition, readings, groups[name])
+            )
+
+    def _prove_property(
+        self, proof: Proof, definition: Protocol, readings: Readings, group: tuple[str, ...]
+    ) -> Proof:
+        started, results = time.monotonic(), list[InductionResult]()
+        try:
+            proof.reused_from = self._induction(definition, readings, group, results)
+            record_results(proof, results)
+            proof.verdict = PROVED
+            if proof.property not in (WELL_FORMED, ARROW, NO_HOP_CYCLE):
+                structure = list[InductionResult]()
+                self._induction(
+                    definition,
+                    readings,
+                    tuple(
+                        n
+                        for n in STRUCTURAL_PROPERTIES
+                        if why_not_applicable(n, definition) is None
+                    ),
+                    structure,
+                )
+                proof.unproved_assumptions = (
+                    (WELL_FORMED,) if distinct_counterexamples(structure, WELL_FORMED) else ()
+                )
+            if proof.counterexamples:
+                proof.verdict = NOT_INDUCTIVE
+                proof.reached = find_witness(
+                    proof.property,
+                    definition.name,
+                    readings,
+                    self.mutant,
+                    self.deadline,
+                    lambda text: self.observe(f"exploring {text}"),
+                )
+                proof.verdict = VIOLATED if isinstance(proof.reached, Witness) else NOT_INDUCTIVE
+        except Undecided as error:
+            if not proof.paths:
+                record_results(proof, results)  # keep the partial results
+            proof.verdict, proof.reason = (
+                NOT_INDUCTIVE if proof.counterexamples else UNKNOWN,
+                str(error),
+            )
+        proof.seconds = time.monotonic() - started
+        return proof
+
+    def _induction(
+        self,
+        definition: Protocol,
+        readings: Readings,
+        properties: tuple[str, ...],
+        results: list[InductionResult],
+    ) -> str:
+        """Append an induction result per universe variant; partial results survive Undecided.
+
+        Return the name of the other protocol whose cached results were reused, or "".
+        """
+        key = (
+            tuple(definition.handlers.items()),
+            definition.migrate,
+            definition.moves,
+            definition.timestamps,
+            definition.queues,
+            definition.names_subscribers,
+            properties,
+        )
+        for cached in self._cache.get(key, ()):
+            if all(getattr(readings, name) == value for name, value in cached.readings.items()):
+                results += cached.results
+                return cached.protocol.name if cached.protocol != definition else ""
+        used_readings = set[str]()
+        algorithms, oracle = (
+            apply(self.mutant) if self.mutant is not None else None,
+            Oracle(self.deadline),
+        )
+        if properties == (ARROW,):
+            results.append(InductionResult())
+            arrow_links.induct(
+                readings,
+                algorithms,
+                oracle,
+                lambda seen: self.observe(f"{definition.name}: {ARROW}: {seen:,} link states"),
+                results[-1],
+            )
+            used_readings.update(reading.name for reading in fields(readings))
+        if properties == (NO_HOP_CYCLE,):
+            results.append(InductionResult())
+            next_hops.induct(
+                readings,
+                oracle,
+                lambda seen: self.observe(f"{NO_HOP_CYCLE}: {seen:,} paths"),
+                results[-1],
+            )
+            used_readings.update(reading.name for reading in fields(readings))
+        for universe in (
+            ()
+            if properties in ((ARROW,), (NO_HOP_CYCLE,))
+            else universes(
+                definition.name, readings, algorithms, bounded=properties == (TIMESTAMP_BOUND,)
+            )
+        ):
+            results.append(InductionResult())
+            induct(
+                universe,
+                properties,
+                oracle,
+                partial(self._report_progress, universe, properties),
+                results[-1],
+            )
+            used_readings |= universe.used_readings.names
+        self._cache.setdefault(key, []).append(
+            _CachedInduction(
+                definition,
+                {name: getattr(readings, name) for name in sorted(used_readings)},
+                results,
+            )
+        )
+        return ""
+
+    def _report_progress(self, universe: Universe, properties: Sequence[str], paths: int) -> None:
+        assumptions = "".join(f", {name} = {value}" for name, value in universe.assumptions.items())
+        self.observe(
+            f"{universe.protocol.name}: {', '.join(properties)}{assumptions}: {paths:,} paths"
+        )
+
+
+def why_not_applicable(name: str, protocol: Protocol) -> str | None:
+    """Return why the property cannot be proved for this protocol, or None if it can."""
+    if protocol.broker is not Broker and name != ARROW:
+        return f"the proof does not model the extra broker state of {protocol.name}"
+    if name in PROPERTIES:
+        return not_applicable(PROPERTIES[name], protocol)
+    return None if protocol.timestamps else f"{protocol.name} keeps no timestamps"
+
+
+def why_readings_unsupported(name: str, readings: Readings) -> str | None:
+    """Return why the proof of property `name` does not cover `readings` (interpretations of
+    ambiguous pseudocode, and protocol options), or None if it does.
+
+    The proof of `arrow` (neighbours agree on a subscriber's direction) models plain links, without
+    the optional layers against message loss, `acknowledged_links` and `custody`.
+    """
+    if (readings.matching, readings.replay) != ("every-broker", "wanted"):
+        return "the proof needs the readings matching=every-broker and replay=wanted"
+    layers = [
+        layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
+    ]
+    return (
+        f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
+        if name == ARROW and layers
+        else None
+    )
+
+
+def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
+    """Copy the path counts and the relevant counterexamples into `proof`."""
+    proof.reactions = total_paths(results)
+    proof.paths = sum(proof.reactions.values())
+    proof.counterexamples = distinct_counterexamples(results, proof.property)
+
+
+def total_paths(results: Sequence[InductionResult]) -> dict[str, int]:
+    """Return the number of symbolic paths per kind of transition, summed over `results`."""
+    sums: dict[str, int] = {}
+    for result in results:
+        for reaction, paths in result.paths.items():
+            sums[reaction] = sums.get(reaction, 0) + paths
+    return sums
+
+
+def distinct_counterexamples(
+    results: Sequence[InductionResult], name: str
+) -> tuple[StepCounterexample | LinkCounterexample, ...]:
+    """Return one counterexample to induction per kind of transition: first those that violate
+    property `name` itself, then those that violate its auxiliary invariants.
+    """
+    first: dict[tuple[str, bool], StepCounterexample | LinkCounterexample] = {}
+    for result in results:
+        for example in result.counterexamples.values():
+            if example.property == name:
+                first.setdefault((example.reaction, example.violates_property), example)
+    return tuple(sorted(first.values(), key=lambda example: not example.violates_property))
+
+
+def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
+    """Return the named protocols; by default all, or all that the mutant affects.
+
+    Raises UsageError.
+    """
+    for name in names:
+        if name not in KNOWN_PROTOCOLS:
+            raise UsageError(f"unknown protocol {name!r}; choose from {', '.join(KNOWN_PROTOCOLS)}")
+    if mutant is not None and mutant not in MUTANTS:
+        raise UsageError(f"unknown mutant {mutant!r}; see `roamcheck list mutants`")
+    affected = protocols_of(MUTANTS[mutant]) if mutant is not None else list(KNOWN_PROTOCOLS)
+    if names and mutant is not None and not set(names) & set(affected):
+        raise UsageError(
+            f"mutant {mutant} does not affect {', '.join(names)}; it applies to"
+            f" {', '.join(affected)}"
+        )
+    return [name for name in names or KNOWN_PROTOCOLS if name in affected or names]
+
+
+def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
+    """Return the readings (interpretations of ambiguous pseudocode) and their label: the preset
+    `label`, overridden by the protocol's published choices and then by `values`. Raises UsageError.
+    """
+    if label not in NAMED_SETS:
+        raise UsageError(f"unknown set of readings {label!r}; choose from {', '.join(NAMED_SETS)}")
+    try:
+        readings = NAMED_SETS[label].with_values({**KNOWN_PROTOCOLS[protocol].printed(), **values})
+    except ValueError as error:
+        raise UsageError(str(error)) from None
+    return readings, label + "".join(f" {name}={value}" for name, value in values.items())

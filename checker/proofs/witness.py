@@ -1,0 +1,174 @@
+"""Search the bundled scenarios for a reachable violation of a property that is not inductive."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cache
+from types import ModuleType
+
+from roamcheck.checker.check import check_system
+from roamcheck.checker.loading.loader import scenario_system
+from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
+from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.model.interface import Disabled, Model, State, Step, fire
+from roamcheck.model.scenario import Scenario
+from roamcheck.nodes.violation import Violation
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.readings import Readings
+from roamcheck.spec.state import Broker
+
+from .induction import MONOTONE, is_volatile_crash
+
+MAX_STATES = 2_000  # per scenario
+
+
+@dataclass(frozen=True)
+class Witness:
+    """An execution of a bundled scenario that violates the property."""
+
+    scenario: str
+    radio: str
+    length: int
+    violation: Violation
+
+
+@dataclass(frozen=True)
+class NoWitness:
+    """The bounds of a search that found no violation."""
+
+    scenarios: int
+    states: int  # total
+    max_states: int  # per scenario
+
+    def __str__(self) -> str:
+        return (
+            f"no violation found in {self.scenarios} bundled scenarios (up to"
+            f" {self.max_states:,} states each, {self.states:,} in total)"
+        )
+
+
+def find_witness(
+    name: str,
+    protocol: str,
+    readings: Readings,
+    mutant: str | None,
+    deadline: float | None,
+    observe: Callable[[str], None],
+) -> Witness | NoWitness:
+    """Return the first violation found in the bundled scenarios. Raises Undecided on timeout."""
+    scenarios = states = 0
+    for scenario in scenarios_by_size():
+        properties = (name,) if name in PROPERTIES else ()
+        config = make_config(
+            scenario,
+            protocol=protocol,
+            readings="printed",
+            reading=readings.as_dict(),
+            properties=properties,
+            world="ideal",
+        )
+        if config.why_not_applicable():
+            continue
+        if deadline is not None and time.monotonic() > deadline:
+            raise Undecided("out of time")
+        observe(scenario.name)
+        witness, explored = (find_timestamp_decrease if name == MONOTONE else find_state_violation)(
+            name, config, mutant
+        )
+        scenarios, states = scenarios + 1, states + explored
+        if witness is not None:
+            return witness
+    return NoWitness(scenarios, states, MAX_STATES)
+
+
+@cache
+def scenarios_by_size() -> tuple[Scenario, ...]:
+    """Return the bundled scenarios: lossless ones first, then by size."""
+    scenarios = [
+        load_scenario(name) for name in bundled_scenarios() if not name.startswith("peers-")
+    ]
+    return tuple(
+        sorted(scenarios, key=lambda s: (s.free.losses > 0, len(s.moves) + len(s.brokers), s.name))
+    )
+
+
+def find_state_violation(
+    name: str, config: ScenarioConfig, mutant: str | None
+) -> tuple[Witness | None, int]:
+    """Return any violation of a state property or raising step, and the number of states."""
+    system = scenario_system(config, mutant=mutant)
+    result = check_system(system, options=EngineOptions(max_states=MAX_STATES, first=True))
+    trace = result.traces.get(name) or (result.failure.trace if result.failure else None)
+    if trace is None or trace.violation is None:
+        return None, result.stats.states
+    reached = Witness(config.scenario.name, config.assume.radio, trace.length, trace.violation)
+    return reached, result.stats.states
+
+
+def find_timestamp_decrease(
+    name: str, config: ScenarioConfig, mutant: str | None
+) -> tuple[Witness | None, int]:
+    """Return any step that lowers the sequence number that a broker stores for a subscriber, and
+    the number of states explored.
+
+    This is an action property, which the engines do not check, so it has its own BFS.
+    """
+    algorithms: Mapping[str, ModuleType] | None = apply(mutant) if mutant is not None else None
+    model, world = config.model(algorithms), config.world(algorithms)
+    depth: dict[State, int] = dict.fromkeys(model.initial_states, 0)
+    for state in insertion_order(depth):
+        for step, after in successors(model, state):
+            for b, slot in world.broker.items():
+                if (
+                    state[slot] is not after[slot]
+                    and not is_volatile_crash(step, b)
+                    and (violation := timestamp_decrease(state[slot], after[slot]))
+                ):
+                    return Witness(
+                        config.scenario.name, config.assume.radio, depth[state] + 1, violation
+                    ), len(depth)
+            if after not in depth and len(depth) < MAX_STATES:
+                depth[after] = depth[state] + 1
+    return None, len(depth)
+
+
+def insertion_order(states: dict[State, int]) -> Iterator[State]:
+    """Yield the keys of `states` in order, including those added during the iteration."""
+    order: list[State] = []
+    index = 0
+    while True:
+        order.extend(list(states)[len(order) :])
+        if index == len(order):
+            return
+        yield order[index]
+        index += 1
+
+
+def successors(model: Model, state: State) -> Iterator[tuple[Step, State]]:
+    """Yield each enabled step with its successor state."""
+    for step in model.steps:
+        after = fire(model, step, state)
+        if not isinstance(after, Disabled):
+            yield step, after
+
+
+def timestamp_decrease(before: object, after: object) -> Violation | None:
+    """Return a violation if the sequence number that broker i stores for a subscriber s (the
+    papers' T_i(s).t) is lower in `after` than in `before`.
+    """
+    assert isinstance(before, Broker)
+    assert isinstance(after, Broker)
+    for s, stamp in before.timestamps:
+        if after.stamp(s).t < stamp.t:
+            details = (
+                ("broker", str(before.me)),
+                ("subscriber", str(s)),
+                ("T_i(s).t", f"{stamp.t} → {after.stamp(s).t}"),
+            )
+            return Violation("T_i(s).t never decreases", details)
+    return None

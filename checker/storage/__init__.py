@@ -1,0 +1,1 @@
+"""Files and folders that outlive a process: atomic writes, format markers and resumption."""

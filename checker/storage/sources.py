@@ -1,0 +1,37 @@
+"""Hash roamcheck's own sources, to detect checkpoints and compiled code of another version."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+from hashlib import sha256
+from importlib.resources import files
+from importlib.resources.abc import Traversable
+
+from roamcheck import __version__
+
+VERDICT_PACKAGES = ("roamcheck.nodes", "roamcheck.spec", "roamcheck.model", "roamcheck.checker")
+
+
+@cache
+def digest(*packages: str) -> str:
+    """Return 16 hex digits of a SHA-256 over the packages' Python files, which may be zipped."""
+    hasher = sha256()
+    for package in packages:
+        for name, content in sorted(python_files(files(package), package)):
+            hasher.update(f"{name} {len(content)}\n".encode() + content)
+    return hasher.hexdigest()[:16]
+
+
+def python_files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
+    """Yield the path and contents of each Python file below `folder`."""
+    for entry in folder.iterdir():
+        if entry.is_dir():
+            yield from python_files(entry, f"{name}/{entry.name}")
+        elif entry.name.endswith(".py"):
+            yield f"{name}/{entry.name}", entry.read_bytes()
+
+
+def version() -> str:
+    """Return the release number with a hash of all the code that can affect a verdict."""
+    return f"{__version__}, sources {digest(*VERDICT_PACKAGES)}"

@@ -1,0 +1,170 @@
+"""Plans the jobs of a sweep of scenarios × protocols × readings × assumptions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from itertools import product
+from typing import Any
+
+from roamcheck import __version__
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
+from roamcheck.checker.pubsub.trace_format import header_assumptions
+from roamcheck.checker.sweeps.jobs import Job, JobList, signature
+from roamcheck.checker.sweeps.rows import JobLimits
+from roamcheck.checker.sweeps.sweep import SCENARIOS, Plan
+from roamcheck.model.scenario import ASSUMPTIONS, Scenario, as_data
+from roamcheck.nodes.errors import UsageError
+
+from .worker import ScenarioChecker, ScenarioInput
+
+SECONDS_PER_JOB = 0.01
+SECONDS_PER_STATE = 3e-5
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """A scenario and its origin, or the error that prevented loading it."""
+
+    origin: str  # a file, a bundled name, "enumerated", "generated"
+    scenario: Scenario | None
+    error: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Radio:
+    """A message-loss model and the maximum number of losses."""
+
+    kind: str  # a value of the assumption `radio`
+    losses: int
+
+    def __str__(self) -> str:
+        return self.kind if self.kind == "reliable" else f"{self.kind}:{self.losses}"
+
+
+def parse_radio(text: str) -> Radio:
+    """Parse "reliable", "detected:N" or "silent:N". Raises UsageError."""
+    kind, colon, number = text.partition(":")
+    is_valid = number.isdecimal() and 0 < int(number) <= 1000 if colon else kind == "reliable"
+    if kind not in ASSUMPTIONS["radio"] or not is_valid or (kind == "reliable" and colon):
+        raise UsageError(
+            f"--radio {text!r}: expected reliable, detected:N or silent:N, where N (1 to 1000) is"
+            " the maximum number of lost messages"
+        )
+    return Radio(kind, int(number) if colon else 0)
+
+
+@dataclass(frozen=True, slots=True)
+class Axes:
+    """The values to combine for each scenario. None keeps the scenario file's setting."""
+
+    protocols: tuple[str | None, ...] = (None,)
+    readings: tuple[str | None, ...] = (None,)  # named sets
+    reading: tuple[tuple[str, str], ...] = ()  # single values, in every job
+    worlds: tuple[str | None, ...] = (None,)
+    in_flight: tuple[str | None, ...] = (None,)
+    bounce: tuple[str | None, ...] = (None,)
+    client_links: tuple[str | None, ...] = (None,)
+    radios: tuple[Radio | None, ...] = (None,)
+    properties: tuple[str, ...] = ()  # empty: all properties
+
+
+def plan_scenarios(
+    sources: Iterable[Source], axes: Axes, limits: JobLimits, asked: Mapping[str, Any]
+) -> Plan:
+    """Return the plan of a sweep. `asked` describes its options. Raises UsageError."""
+    limits.validate()
+    keys: dict[str, None] = {}
+
+    def distinct_jobs() -> Iterator[Job]:
+        for item in (item for source in sources for item in scenario_inputs(source, axes)):
+            data = [item.origin, item.error] if item.config is None else config_to_json(item.config)
+            if (key := signature(data, __version__, limits.max_states)) not in keys:
+                yield Job(key, len(keys), item, cost=estimate_seconds(item.config, limits))
+                keys[key] = None
+
+    jobs = JobList(distinct_jobs())
+    asked = {**asked, "checksum of the scenarios": signature(*keys)}
+    return Plan(SCENARIOS, asked, jobs, limits, ScenarioChecker(limits, axes.properties))
+
+
+def scenario_inputs(source: Source, axes: Axes) -> Iterator[ScenarioInput]:
+    """Yield the configurations of a scenario. One that sets its own losses keeps them."""
+    scenario = source.scenario
+    if scenario is None:
+        yield ScenarioInput(source.origin, None, error=source.error)
+        return
+    radios = (None,) if has_own_losses(scenario) else axes.radios
+    for protocol, readings, world, in_flight, bounce, client_links, radio in product(
+        axes.protocols,
+        axes.readings,
+        axes.worlds,
+        axes.in_flight,
+        axes.bounce,
+        axes.client_links,
+        radios,
+    ):
+        overrides = {
+            "in-flight": in_flight,
+            "bounce": bounce,
+            "client-links": client_links,
+            "radio": None if radio is None else radio.kind,
+        }
+        config = make_config(
+            scenario,
+            protocol=protocol,
+            readings=readings,
+            reading=dict(axes.reading),
+            assumptions={name: value for name, value in overrides.items() if value is not None},
+            world=world,
+            losses=None if radio is None else radio.losses,
+            properties=axes.properties,
+        )
+        yield ScenarioInput(source.origin, config, readings)
+
+
+def has_own_losses(scenario: Scenario) -> bool:
+    """Return whether the scenario file configures message loss."""
+    return scenario.assume.radio != "reliable" or scenario.free.losses > 0
+
+
+def config_to_json(config: ScenarioConfig) -> dict[str, Any]:
+    """Return everything that a verdict depends on, as JSON data."""
+    return {
+        "scenario": as_data(config.scenario),
+        "protocol": config.protocol,
+        "readings": config.reading_values(include_unused=True),
+        "assumptions": header_assumptions(config.assume),
+        "properties": list(config.properties),
+    }
+
+
+def estimate_seconds(config: ScenarioConfig | None, limits: JobLimits) -> float:
+    """Estimate a job's duration. Often off by a factor of five, which suffices for ordering."""
+    if config is None or config.why_not_applicable() is not None:
+        return SECONDS_PER_JOB / 10
+    scenario, free = config.scenario, config.scenario.free
+    moves = (
+        free.publish
+        + 2 * (free.client_moves + free.broker_moves)
+        + free.link_failures
+        + free.merges
+        + free.crashes
+        + free.volatile_crashes
+    )
+    subscriptions = (
+        0
+        if scenario.settled
+        else sum(len(subscriber.filters) for subscriber in scenario.subscribers)
+    )
+    lossy = 0.5 * free.losses if config.assume.radio != "reliable" else 0.0
+    states: float = 10.0 ** min(
+        9.0,
+        0.1
+        + 0.4 * len(scenario.moves)
+        + 0.55 * moves
+        + 0.15 * len(scenario.brokers)
+        + 0.4 * subscriptions
+        + lossy,
+    )
+    return SECONDS_PER_JOB + SECONDS_PER_STATE * min(states, limits.max_states)

@@ -1,0 +1,61 @@
+"""Loads a sweep's scenarios from files, folders and bundled names, or generates them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
+from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.storage.files import FileError
+from roamcheck.model.scenario import Scenario, ScenarioError
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+from .jobs import Source
+
+BUNDLED = "bundled"
+
+
+def load_sources(targets: Sequence[str]) -> Iterator[Source]:
+    """Yield the scenarios of files, folders (recursively) and bundled names; `bundled` means all.
+
+    An invalid file yields a Source with an error. Raises FileError if a target does not exist.
+    """
+    for target in targets:
+        if Path(target).is_dir():
+            files = sorted(str(path) for path in Path(target).rglob("*.toml"))
+            if not files:
+                raise FileError(
+                    f"{target}: no .toml files in this folder or below it; name a folder of"
+                    " scenarios"
+                )
+            yield from map(load_source, files)
+        elif target == BUNDLED and not Path(target).exists():
+            yield from map(load_source, bundled_scenarios())
+        else:
+            if not Path(target).exists():
+                load_scenario(target)  # reports a misspelt name before any work starts
+            yield load_source(target)
+
+
+def load_source(target: str) -> Source:
+    """Load one scenario, recording a failure in `Source.error`."""
+    try:
+        return Source(target, load_scenario(target))
+    except (FileError, ScenarioError) as error:
+        return Source(target, None, str(error))
+
+
+def generate_sources(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Iterator[Source]:
+    """Yield scenarios drawn by Hypothesis, with moves that all `protocols` support.
+
+    Raises EngineSetupError.
+    """
+    most_restrictive = min(protocols, key=lambda name: len(KNOWN_PROTOCOLS[name].moves))
+    scenarios: list[Scenario] = import_hypothesis_guide().generate_examples(
+        lambda choose: draw_scenario(choose, bounds, most_restrictive), bounds.scenarios, seed
+    )
+    for number, scenario in enumerate(scenarios, 1):
+        yield Source("generated", replace(scenario, name=f"generated-{number:06}"))

@@ -1,0 +1,99 @@
+"""Runs the jobs of a scenario sweep, adding the pseudocode lines that they cover or that fail."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cache
+
+from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.pubsub.coverage.causes import CauseFinder
+from roamcheck.checker.pubsub.coverage.line_coverage import LineCoverage
+from roamcheck.checker.pubsub.system import ScenarioSystem
+from roamcheck.checker.result import Result
+from roamcheck.checker.sweeps.jobs import Job, signature
+from roamcheck.checker.sweeps.rows import JobChecker
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.system import System
+from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioInput:
+    """The payload of a job."""
+
+    origin: str
+    config: ScenarioConfig | None  # None if the scenario is invalid; see `error`
+    readings: str | None = None  # the name of the set; None: the scenario file's
+    error: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerCaches:
+    """Caches that a process keeps between jobs. They never affect results."""
+
+    causes: CauseFinder
+    lines: LineCoverage
+
+
+@cache
+def worker_caches() -> WorkerCaches:
+    return WorkerCaches(CauseFinder(), LineCoverage())
+
+
+@dataclass(frozen=True)
+class ScenarioChecker(JobChecker):
+    """Runs jobs whose payload is a ScenarioInput."""
+
+    selected: tuple[str, ...] = ()  # the properties that were requested by name
+
+    def identify(self, job: Job) -> Row:
+        source: ScenarioInput = job.payload
+        if (config := source.config) is None:
+            return {"place": source.origin}
+        assume, losses = config.assume, config.scenario.free.losses
+        return {
+            "place": source.origin,
+            "scenario": config.scenario.name,
+            "protocol": config.protocol,
+            "readings": source.readings or "file",
+            "world": assume.world_text(),
+            "in_flight": assume.in_flight,
+            "bounce": assume.bounce,
+            "client_links": assume.client_links,
+            "radio": assume.radio if assume.radio == "reliable" else f"{assume.radio}:{losses}",
+            "reading_values": config.reading_values(include_unused=True),
+        }
+
+    def load(self, job: Job) -> System:
+        if job.payload.config is None:
+            raise UsageError(job.payload.error)
+        lines = worker_caches().lines
+        lines.clear()
+        return ScenarioSystem(
+            job.payload.config, algorithms=lines.algorithms, selected=self.selected
+        )
+
+    def columns(self, result: Result) -> Row:
+        assert isinstance(result.system, ScenarioSystem)
+        config, row = result.system.config, super().columns(result)
+        if result.model is None:
+            return row
+        for entry in row["traces"]:
+            if entry["property"] in config.properties:
+                entry.update(cause_columns(config, result, entry["property"]))
+        lines = worker_caches().lines.printed(KNOWN_PROTOCOLS[config.protocol])
+        return row | {"lines": list(lines)}
+
+
+def cause_columns(config: ScenarioConfig, result: Result, name: str) -> Row:
+    """Return the pseudocode lines that cause a violation, and their hash."""
+    verdict, model = result[name].verdict, result.traces[name].model
+    assert isinstance(verdict, Violated)
+    cause = worker_caches().causes.cause(config, model, name, verdict.counterexample)
+    lines = [*map(str, cause.lines)]
+    return {
+        "cause": signature(cause.protocol, cause.property, cause.conjunct, lines),
+        "cause_lines": lines,
+    }

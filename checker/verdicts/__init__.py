@@ -1,0 +1,1 @@
+"""What a search can conclude about each property, and how much it covered."""

@@ -1,0 +1,50 @@
+"""Exceptions in user code: which of them violate `no_exception`, and how they are shown."""
+
+from __future__ import annotations
+
+import traceback
+from pathlib import Path
+
+import roamcheck
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import HandlerError, RoamcheckError
+
+NO_EXCEPTION = "no_exception"  # the built-in invariant that no handler raises
+PACKAGE_FOLDER = Path(roamcheck.__file__).parent
+INDENT = " " * 8
+
+
+def is_handler_failure(model: Model, error: BaseException) -> bool:
+    """Return whether `error`, raised by a step, is a protocol bug and not misuse of roamcheck."""
+    if model.declares_quiescence:  # such models call the protocol's functions directly
+        return not isinstance(error, RoamcheckError | MemoryError)
+    return isinstance(error, HandlerError)
+
+
+def original(error: BaseException) -> BaseException:
+    """Return the exception as the user's code raised it."""
+    return error.error if isinstance(error, HandlerError) else error
+
+
+def summarize(error: BaseException) -> str:
+    """Return the exception's type and message on one line."""
+    name, message = type(original(error)).__name__, " ".join(str(original(error)).split())
+    return f"{name}: {message}" if message else name
+
+
+def user_frames(error: BaseException) -> list[str]:
+    """Return an indented line for each distinct traceback frame outside roamcheck."""
+    lines = (
+        f"{INDENT}{frame.filename}:{frame.lineno} in {frame.name}: {frame.line}"
+        for frame in traceback.extract_tb(original(error).__traceback__)
+        if PACKAGE_FOLDER not in (path := Path(frame.filename)).parents
+        and not frame.filename.startswith("<")
+        and path.parent.name != "importlib"
+        and path.name not in ("contextlib.py", "functools.py")
+    )
+    return list(dict.fromkeys(lines))
+
+
+def format_error(error: BaseException) -> str:
+    """Return the exception's summary, followed by the user's traceback."""
+    return "\n".join([summarize(error), *user_frames(error)])

@@ -1,0 +1,136 @@
+"""`Stats`: how much of the state space a result covers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from roamcheck.checker.options import SamplingOptions
+
+from .failures import NO_EXCEPTION
+from .verdict import SYMMETRY, Exploration, Growth
+
+
+@dataclass(frozen=True, slots=True)
+class Stats:
+    """The counts and limits of a search."""
+
+    states: int = 0  # distinct states visited
+    transitions: int = 0  # of a sampling search: the steps of all executions
+    depth: int = 0  # of a sampling search: the longest execution
+    quiescent: int = 0
+    unfair_cycles: int = 0
+    complete: bool = True  # whether the search ran to its end
+    interrupted: bool = False
+    stopped: str | None = None  # why it ended early, if the engine knows
+    seconds: float = 0.0
+    reductions: tuple[str, ...] = ()
+    collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
+    bounds: str | None = None  # what pruned steps, if anything did, such as "within=small"
+    examples: int = 0  # executions of a sampling search
+    sampling: SamplingOptions | None = None  # None for an exhaustive search
+    transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
+    unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
+    growth: Growth | None = field(default=None, repr=False)
+
+    @classmethod
+    def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
+        counts = exploration.counts
+        return cls(
+            states=counts.states,
+            transitions=counts.transitions,
+            depth=counts.depth,
+            quiescent=counts.quiescent,
+            unfair_cycles=counts.unfair_cycles,
+            complete=exploration.complete,
+            interrupted=exploration.interrupted,
+            stopped=exploration.stopped,
+            seconds=exploration.seconds,
+            reductions=exploration.reductions,
+            collision_bound=exploration.collision_bound,
+            transitions_by_action=exploration.steps_by_action,
+            bounds=bounds if exploration.bounded else None,
+            unfired=exploration.unfired,
+            growth=exploration.growth,
+        )
+
+    @property
+    def bounded(self) -> bool:
+        """Whether a state constraint, such as `within` or `capacity`, pruned anything."""
+        return self.bounds is not None
+
+    @property
+    def constraint(self) -> str | None:
+        """The name of the `within` function, followed by any other bounds."""
+        return self.bounds and self.bounds.removeprefix("within=")
+
+    def extent(self) -> str:
+        """Return the counts as a phrase."""
+        if self.sampling is not None:
+            return (
+                f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
+                f" {self.transitions:,} steps, the longest run {self.depth},"
+                f" {self.states:,} states seen"
+            )
+        scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
+        return (
+            f"{scope} {self.states:,} states, {self.transitions:,} transitions, depth {self.depth},"
+            f" {self.quiescent:,} quiescent"
+        )
+
+    def summary(self) -> list[str]:
+        """Return the counts, the collision odds and the reductions as lines of text."""
+        if self.sampling is not None:
+            return [f"{self.extent()}; {self.seconds:.2f} s"]
+        comparison = "states are compared exactly"
+        if self.collision_bound:
+            comparison = f"fingerprints collide with probability < {self.collision_bound:.0e}"
+        lines = [f"{self.extent()}; {comparison}; {self.seconds:.2f} s"]
+        if self.bounds == NO_EXCEPTION:
+            lines.append(f"bounded by {NO_EXCEPTION}: an execution ends where a handler raises")
+        elif self.bounded:
+            lines.append(f"bounded by {self.bounds}: states beyond it were not explored")
+        if self.reductions == (SYMMETRY,):
+            lines.append(
+                "symmetry reduction skipped renamings of explored states; the symmetry was verified"
+                " (--no-reduction explores every state)"
+            )
+        elif self.reductions:
+            lines.append(
+                f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
+                " verdict; shorter traces may exist (--no-reduction explores every state)"
+            )
+        if self.unfair_cycles:
+            lines.append(
+                f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
+            )
+        return lines
+
+    def to_json(self) -> dict[str, Any]:
+        common = {
+            "complete": self.complete,
+            "states": self.states,
+            "seconds": round(self.seconds, 3),
+        }
+        if self.sampling is not None:
+            return common | {
+                "complete": False,
+                "targets": self.sampling.strategy == "hypothesis" and self.sampling.targets,
+                "seed": self.sampling.seed,
+                "examples": self.examples,
+                "steps": self.transitions,
+                "longest": self.depth,
+            }
+        return common | {
+            "transitions": self.transitions,
+            "depth": self.depth,
+            "quiescent": self.quiescent,
+            "at_rest": self.quiescent,
+            "unfair_cycles": self.unfair_cycles,
+            "bounded": self.bounded,
+            "constraint": self.constraint,
+            "reductions": list(self.reductions),
+            "collision_bound": self.collision_bound,
+            "transitions_by_action": dict(self.transitions_by_action),
+        }

@@ -1,0 +1,85 @@
+"""Vacuity detection: find properties that hold only because their premise is never met.
+
+Each premise is added to the model as an auxiliary property that is violated wherever the premise is
+met. If the auxiliary property holds, the original one holds vacuously.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any
+
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
+from roamcheck.nodes.violation import Violation
+
+from .verdict import Exploration, Holds, HoldsWithin, Unknown, Verdict
+
+MOVES_COMPLETED = Property(
+    "(all moves are completed)",
+    PropertyKind.RUN,
+    (Predicate((), lambda _: Violation("all moves are completed")),),
+    required=False,
+)
+UNCHECKED_REASONS = {
+    PropertyKind.QUIESCENT: "not checked: no state is quiescent",
+    PropertyKind.RUN: "not checked: no execution completes all moves",
+}
+
+
+def premises_of(model: Model) -> dict[str, Property]:
+    """Return, by property name, the auxiliary property that detects its premise."""
+    return {
+        prop.name: replace(
+            prop, name=f"({prop.name} is tested)", predicates=prop.premise, required=False
+        )
+        for prop in model.properties
+        if prop.premise
+    }
+
+
+def with_premises(model: Model) -> Model:
+    """Return the model with the auxiliary properties added."""
+    return replace(
+        model, properties=(*model.properties, MOVES_COMPLETED, *premises_of(model).values())
+    )
+
+
+def explore_with_vacuity(
+    explore: Callable[..., Exploration], model: Model, **options: Any
+) -> Exploration:
+    """Run `explore`; mark vacuous properties, and make those never evaluated unknown."""
+    premises, exploration = premises_of(model), explore(with_premises(model), **options)
+    # A complete search of a model with a built-in bound returns HoldsWithin.
+    holding = (Holds, HoldsWithin) if exploration.complete else (Holds,)
+    met = {
+        name
+        for name in (MOVES_COMPLETED.name, *(premise.name for premise in premises.values()))
+        if not isinstance(exploration.verdicts[name], holding)
+    }
+    was_evaluated = {
+        PropertyKind.EVERY_STATE: True,
+        PropertyKind.QUIESCENT: exploration.counts.quiescent > 0,
+        PropertyKind.RUN: MOVES_COMPLETED.name in met or exploration.counts.unfair_cycles > 0,
+        PropertyKind.RECURRENT: True,
+        PropertyKind.STABILIZATION: True,
+    }
+
+    def verdict(prop: Property) -> Verdict:
+        reported = exploration.verdicts[prop.name]
+        if not isinstance(reported, holding):
+            return reported
+        if not was_evaluated[prop.kind]:
+            return Unknown(UNCHECKED_REASONS[prop.kind])
+        return (
+            Holds(prop.vacuity_note)
+            if isinstance(reported, Holds)
+            and prop.name in premises
+            and premises[prop.name].name not in met
+            else reported
+        )
+
+    verdicts: Mapping[str, Verdict] = {prop.name: verdict(prop) for prop in model.properties}
+    return replace(
+        exploration, verdicts=verdicts, not_shortest=exploration.not_shortest & verdicts.keys()
+    )

@@ -1,0 +1,209 @@
+"""Run one handler of a live node, with its nondeterministic choices fixed by a script."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property
+from gc import get_referents
+from os.path import basename
+from traceback import clear_frames, walk_tb
+from types import FrameType, FunctionType, ModuleType
+from typing import Any, NamedTuple, TypeVar
+
+from roamcheck.nodes.class_node import (
+    CONSTRUCTION,
+    Effects,
+    Node,
+    initialize,
+    run_handler,
+    run_query,
+)
+from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.stubs import Stubs
+from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.freezing import freeze
+from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.references import References
+from roamcheck.nodes.values.set_order import order_error
+from roamcheck.nodes.values.sets import SetOrders
+
+from .packets import Packer, is_atomic, is_immutable
+
+T = TypeVar("T")
+Script = tuple[int, ...]  # the option to take at each choice; later choices take the first
+MAX_CHOICES = 200  # in one run of a handler
+MAX_RUNS = 5_000  # of one handler on one input
+
+
+class NodeDefinition(NamedTuple):
+    """Everything needed to build a node and to run its handlers."""
+
+    name: str
+    kind: type[Node]
+    arguments: Any  # packed: the positional arguments, and the keywords as pairs
+    stubs: Stubs
+    packer: Packer
+    guards: Guards
+    observes_send_order: bool
+
+    @property
+    def references(self) -> References:
+        return self.packer.references
+
+
+class NodeFailure(HandlerError):
+    """An exception in a handler of a class node. Failures at the same place count as one."""
+
+    @cached_property
+    def place(self) -> str:
+        """The exception's type, and its innermost line outside the standard library."""
+        location = "?"
+        for frame, line in walk_tb(self.error.__traceback__):
+            module = str(frame.f_globals.get("__name__"))
+            package = module.partition(".")[0]
+            if package != "roamcheck" and package not in sys.stdlib_module_names:
+                location = f"{basename(frame.f_code.co_filename)}:{line}"
+        return f"{type(self.error).__name__} at {location}"
+
+
+class ScriptedCall(Effects):
+    """One run of a handler."""
+
+    def __init__(self, definition: NodeDefinition, node: Node, timers: Any, script: Script) -> None:
+        super().__init__(definition.name, timers)
+        self.definition, self.node, self.script = definition, node, script
+        self.observes_send_order = definition.observes_send_order
+        self.widths: list[int] = []  # the number of options at each choice
+        self.order_choices: set[int] = set()  # the positions of those that pick a set order
+        self.set_orders = SetOrders(self, self.pick_order, definition.guards.paused)
+
+    def pack(self, message: Any) -> Any:
+        if is_atomic(message):
+            return message
+        noun = "action" if self.event == "actions" else "message"
+        try:
+            return self.definition.guards.paused(self.definition.packer.pack, message, noun)
+        except ModelError as error:
+            self.refuse(str(error))
+
+    def pick(self, count: int) -> int:
+        position = len(self.widths)
+        if count == 1:
+            return 0
+        if position == MAX_CHOICES:
+            self.refuse(f"makes more than {MAX_CHOICES} choices in one call: bound the loop")
+        self.widths.append(count)
+        return self.script[position] % count if position < len(self.script) else 0
+
+    def pick_order(self, count: int) -> int:
+        if count > 1:
+            self.order_choices.add(len(self.widths))
+        return self.pick(count)
+
+    def sort_key(self, value: Any) -> str:
+        def key() -> str:
+            return repr(freeze(value, self.definition.references, lenient=True).form)
+
+        return repr(value) if is_atomic(value) else str(self.definition.guards.paused(key))
+
+    def run(self, call: HandlerCall, is_guarded: bool = False) -> Any:
+        """Return the result of `run_handler` or `run_query`. Raises NodeFailure, ModelError."""
+        definition = self.definition
+        try:
+            is_new = call.event in CONSTRUCTION
+            packed = (definition.arguments,) if is_new else call.arguments
+            arguments = [*map(definition.packer.for_handler, packed)]
+
+            def invoke() -> Any:
+                if is_new:
+                    return initialize(self, self.node, arguments[0][0], dict(arguments[0][1]))
+                if call.event in QUERIES:
+                    return run_query(self, self.node, call.event)
+                return run_handler(self, self.node, call.event, arguments, call.connection)
+
+            with definition.stubs:
+                result = definition.guards.run(invoke, self.refuse) if is_guarded else invoke()
+            if is_new:
+                self.require_unshared(result)
+        except MemoryError:
+            raise
+        except ModelError as error:
+            raise ModelError(f"{call}: {error}") from None
+        except (Exception, SystemExit) as error:
+            clear_frames(error.__traceback__)  # they would keep the live node alive
+            raise NodeFailure(call, error) from error
+        return is_new or result
+
+    def require_unshared(self, replaced: dict[str, Any]) -> None:
+        """Refuse a restart after which the node still refers to a replaced initial value."""
+        current = attributes(self.node)
+        for name, value in replaced.items():
+            if value is not current[name] and is_mutable(value) and refers_to(self.node, value):
+                self.refuse(
+                    f"__init__ shares durable {name!r} with another attribute: do so in start()"
+                )
+
+    def alternatives(self) -> Iterator[Script]:
+        """Yield the scripts that first differ from this run at a choice beyond its own script."""
+        taken = (*self.script, *(0,) * len(self.widths))
+        for position in range(len(self.script), len(self.widths)):
+            for option in range(1, self.widths[position]):
+                yield (*taken[:position], option)
+
+
+def is_mutable(value: Any) -> bool:
+    return not (is_immutable(value) or callable(value) or type(value) is object)
+
+
+def refers_to(node: Node, target: Any) -> bool:
+    """Return whether `target` is reachable from the node, other than through classes or globals."""
+    queue: list[Any] = [node]
+    visited = set()
+    for value in queue:  # the queue grows during the loop
+        if id(value) not in visited and not isinstance(value, type | ModuleType | FrameType):
+            visited.add(id(value))
+            is_function = isinstance(value, FunctionType)
+            queue += (
+                (value.__closure__, value.__defaults__) if is_function else get_referents(value)
+            )
+    return id(target) in visited
+
+
+def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T]]) -> Sequence[T]:
+    """Return the result of `run` (None: LATER) for each sequence of choices. Raises ModelError."""
+    scripts: list[Script] = [()]
+    results, runs = [], []
+    for script in scripts:  # the list grows during the loop
+        finished, result = run(script)
+        results.append(result)
+        picks = script + (0,) * (len(finished.widths) - len(script))
+        runs.append(Run(picks, finished.order_choices, result is None))
+        scripts += finished.alternatives()
+        if len(scripts) > MAX_RUNS:
+            raise ModelError(
+                f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
+                " among fewer options, and iterate over sorted(...)"
+            )
+    if len({run.defers for run in runs}) > 1 and may_block(runs):
+        raise order_error(call, "which decides whether it returns LATER")
+    return results
+
+
+class Run(NamedTuple):
+    picks: Script
+    order_choices: set[int]
+    defers: bool
+
+
+def may_block(runs: Sequence[Run], position: int = 0) -> bool:
+    """Return whether some order of the sets makes the handler defer, whatever it chooses."""
+    if len(runs) == 1:
+        return runs[0].defers
+    branches: dict[int, list[Run]] = {}
+    for run in runs:
+        branches.setdefault(run.picks[position], []).append(run)
+    combine = any if position in runs[0].order_choices else all
+    return combine(may_block(branch, position + 1) for branch in branches.values())

@@ -1,0 +1,157 @@
+"""One live object of a class node, as `run` and unit tests use it: no guards and no memoization.
+
+A handler that returns LATER is undone in place. If that is not enough, because it advanced a
+generator for example, a new object is built by running the recorded inputs again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import nullcontext, suppress
+from typing import Any, NamedTuple, TypeVar
+
+from roamcheck.nodes.class_node import (
+    CONSTRUCTION,
+    Effects,
+    Node,
+    allocate,
+    initialize,
+    run_handler,
+    run_query,
+)
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.freezing import freeze
+
+from .calls import NodeDefinition, Script
+from .savepoint import Savepoint
+
+T = TypeVar("T")
+Chooser = Callable[[Sequence[Any]], int]  # returns the index of one of the options
+MAX_RECORDED_INPUTS = 10_000
+MAX_CACHED_MESSAGES = 5_000
+
+
+def first_option(options: Sequence[Any]) -> int:
+    return 0
+
+
+class History(NamedTuple):
+    """The inputs of a node, as a linked list that begins with the latest."""
+
+    call: HandlerCall
+    script: Script
+    earlier: History | None
+    length: int
+
+
+class Checkpoint(NamedTuple):
+    """A state to which a live node can return."""
+
+    node: Node
+    savepoint: Savepoint
+    form: Any
+    timers: dict[str, Any]
+    history: History | None  # None once it has become too long
+
+
+class LiveCall(Effects):
+    """The effects of one call on a live object."""
+
+    def __init__(self, live: LiveNode, chooser: Chooser) -> None:
+        super().__init__(live.definition.name, live.timers)
+        self.node, self.packer, self.chooser = live.node, live.definition.packer, chooser
+        self.script: list[int] = []
+
+    def pack(self, message: Any) -> Any:
+        try:
+            return self.packer.pack(message, "action" if self.event == "actions" else "message")
+        except ModelError as error:
+            self.refuse(str(error))
+
+    def pick(self, count: int) -> int:
+        return self.select(range(count))
+
+    def select(self, options: Sequence[T]) -> T:
+        self.script.append(self.chooser(options))
+        return options[self.script[-1]]
+
+
+class LiveNode:
+    """Builds a node and calls its handlers. Their exceptions propagate."""
+
+    def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
+        self.definition = definition
+        self.stubs = definition.stubs if uses_stubs else nullcontext()
+        self.node, self.timers = allocate(definition.kind), dict[str, Any]()
+        self.history: History | None = None
+        self.handle(HandlerCall(definition.name, "__init__"))
+
+    def handle(self, call: HandlerCall, chooser: Chooser = first_option) -> LiveCall | None:
+        """Return a handler's effects, or None for LATER; the caller must then `rewind`."""
+        effects = LiveCall(self, chooser)
+        if not self.invoke(effects, call):
+            return None
+        self.timers, earlier = effects.timers, self.history
+        if call.event == "__init__":
+            self.history = History(call, (), None, 0)
+        elif earlier is not None and earlier.length < MAX_RECORDED_INPUTS:
+            self.history = History(call, tuple(effects.script), earlier, earlier.length + 1)
+        else:
+            self.history = None
+        return effects
+
+    def query(self, name: str) -> list[Any]:
+        """Return the result of `run_query`."""
+        return [*self.invoke(LiveCall(self, first_option), HandlerCall(self.definition.name, name))]
+
+    def invoke(self, effects: LiveCall, call: HandlerCall) -> Any:
+        packer = self.definition.packer
+        if len(packer.by_form) > MAX_CACHED_MESSAGES:
+            packer.by_form.clear()
+        try:
+            with self.stubs:
+                if call.event in QUERIES:
+                    return run_query(effects, self.node, call.event)
+                if call.event in CONSTRUCTION:
+                    args, keywords = packer.for_handler(self.definition.arguments, sets={})
+                    initialize(effects, self.node, args, dict(keywords))
+                    return True
+                arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
+                return run_handler(effects, self.node, call.event, arguments, call.connection)
+        except ModelError as error:
+            raise ModelError(f"{call}: {error}") from None
+
+    def form(self) -> Any:
+        """Return the frozen form of as much of the state as can be read."""
+        ignore = self.definition.kind.ignore
+        return freeze(self.node, self.definition.references, ignore=ignore, lenient=True).form
+
+    def checkpoint(self) -> Checkpoint:
+        return Checkpoint(self.node, Savepoint(self.node), self.form(), self.timers, self.history)
+
+    def rewind(self, checkpoint: Checkpoint, undone: object) -> None:
+        """Return to a checkpoint. Raises ModelError, naming the call `undone`, if that fails."""
+        self.node, savepoint, form, self.timers, self.history = checkpoint
+        savepoint.roll_back()
+        if self.form() == form:
+            return
+        if self.history is not None:
+            with suppress(Exception):  # a handler that reads a clock may now take another path
+                self.rerun(self.history)
+        if self.form() != form:
+            raise ModelError(
+                f"{undone} changes a generator or a C object, which cannot be undone: return LATER"
+                " before changing it"
+            )
+
+    def rerun(self, history: History) -> None:
+        """Replace the node by a new one that has handled the same inputs."""
+        inputs = [history]
+        while inputs[-1].earlier is not None:
+            inputs.append(inputs[-1].earlier)
+        choices = (index for entry in reversed(inputs) for index in entry.script)
+        self.node = allocate(self.definition.kind)
+        for entry in reversed(inputs):
+            self.handle(entry.call, lambda _: next(choices))

@@ -1,0 +1,190 @@
+"""Turn a network with class nodes into one that the step compiler accepts."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Container, Iterator, Mapping
+from dataclasses import replace
+from functools import cache, cached_property
+from itertools import count
+from typing import Any
+
+from roamcheck.model.compiler.validation import validate_keywords
+from roamcheck.model.network import Move, Network, Restart, Tell
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.mutation import REPEATED_CALLS, SharedState
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.stubs import Stubs
+from roamcheck.nodes.guards.validation import node_class_errors
+from roamcheck.nodes.values.references import References
+from roamcheck.nodes.values.sets import MAX_PERMUTED
+
+from .calls import NodeDefinition
+from .handover import Handover
+from .merging import Merger
+from .packets import Packer
+from .table import LocalState, ReactionTable
+from .views import FRESH_COPIES, Views
+
+MANY_STATES, MANY_VARIANTS = 1_000, 5  # local states of a node, and per snapshot
+
+
+class ClassNodes:
+    """The class nodes of one network, with the reactions computed so far. Raises ModelError."""
+
+    def __init__(self, network: Network, merges_dicts: bool) -> None:
+        validate_keywords(network)
+        self.network, blueprints = network, network.blueprints()
+        kinds = [*dict.fromkeys(blueprint.kind for blueprint in blueprints)]
+        for problem in (problem for kind in kinds for problem in node_class_errors(kind)):
+            raise ModelError(problem)
+        self.references = References([[*map(dict, network.initial_nodes())], network])
+        self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
+        self.packer = Packer(self.references)
+        self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
+        self.table = ReactionTable(may_restart(network), merges_dicts, repeat_policy(network))
+        self.observes_send_order = observes_send_order(network)
+        self.handover = Handover(self.guards)
+
+    @cached_property
+    def initial_states(self) -> list[dict[str, LocalState]]:
+        states = [
+            {
+                name: self.table.initial_state(self.define(name, node))
+                for name, node in nodes.items()
+                if isinstance(node, Blueprint)
+            }
+            for nodes in self.network.initial_nodes()
+        ]
+        self.references.is_searching = True
+        return states
+
+    def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
+        kind, arguments = blueprint.kind, (blueprint.args, (*blueprint.kwargs.items(),))
+        packed = self.packer.pack(arguments, f"{name}: an argument of {kind.__name__}")
+        return NodeDefinition(
+            name, kind, packed, self.stubs[kind], self.packer, self.guards, self.observes_send_order
+        )
+
+
+class Lowering:
+    """One build of a network with snapshots for its class nodes and packets for its messages."""
+
+    def __init__(
+        self, nodes: ClassNodes, branch_limits: Container[str], excluded: Collection[str]
+    ) -> None:
+        self.nodes, self.merger = nodes, Merger(nodes.table, branch_limits, excluded)
+        self.views = Views(
+            nodes.packer, nodes.table.may_merge and FRESH_COPIES not in branch_limits
+        )
+        self.inspected: tuple[int, bool] | None = None
+        original = nodes.network
+        initial = [
+            {**given, **{name: self.merger.snapshot(state) for name, state in states.items()}}
+            for given, states in zip(original.initial_nodes(), nodes.initial_states, strict=True)
+        ]
+        self.network = replace(
+            original,
+            nodes=initial[0] if isinstance(original.nodes, Mapping) else initial,
+            moves=pack_moves(original.moves, self.views),
+            may=pack_moves(original.may, self.views),
+        )
+
+    def verify(self) -> None:
+        """Run the checks that must precede a verdict. Raises ModelError, RebuildModel."""
+        self.merger.discharge()
+        self.views.verify()
+        self.nodes.guards.verify()
+
+    def verified_warnings(self) -> list[str]:
+        """Verify, before another process takes over this one's results, and return the warnings."""
+        self.verify()
+        table = self.nodes.table
+        progress = len(self.nodes.guards.executed), table.sampled_call is None
+        if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
+            self.nodes.handover.add_warnings(self.own_warnings())
+            self.inspected = progress
+        return [*self.nodes.handover.warnings.values()]
+
+    def warnings(self) -> list[str]:
+        """Return the known gaps through which this search may have missed a violation."""
+        return self.nodes.handover.merged_with(self.own_warnings())
+
+    def own_warnings(self) -> Iterator[str]:
+        table = self.nodes.table
+        yield from self.nodes.guards.warnings()
+        if (call := table.sampled_call) is not None:
+            yield (
+                f"{call.name}.{call.event} iterates over a set of more than {MAX_PERMUTED} members,"
+                " and only some of its orders were tried; iterate over sorted(...)"
+            )
+        for name in sorted(table.ordered_constructors):
+            yield (
+                f"{name}.__init__ depends on the order of a set, and only one order was tried;"
+                " iterate over sorted(...)"
+            )
+        rerun = {s.definition.name for s in table.states.values() if s.has_sets > s.is_thawable}
+        if rerun:
+            yield (
+                f"the sets in {', '.join(sorted(rerun))} were iterated in one order only: a node"
+                " with a generator or `ignore` is restored by running its inputs again"
+            )
+
+    def cost_notes(self) -> Iterator[str]:
+        """Yield a hint for each node whose local states are mostly reorderings of one another."""
+        snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
+        for name, states in Counter(s.name for s in self.merger.by_state.values()).items():
+            if states > max(MANY_STATES, MANY_VARIANTS * snapshots[name]):
+                yield (
+                    f"{name} has {states:,} local states, but only {snapshots[name]:,} apart from"
+                    " dict order; to check faster, use a set or create the keys in __init__"
+                )
+
+
+def pack_moves(entry: Any, views: Views) -> Any:
+    """Return a move, or nested lists of moves, with the messages of `Tell` packed."""
+    if isinstance(entry, list | tuple):
+        return [pack_moves(part, views) for part in entry]
+    return Tell(entry.to, views.pack(entry.message)) if isinstance(entry, Tell) else entry
+
+
+def guard_roots(network: Network) -> Iterator[object]:
+    """Yield the values that the network passes to its nodes, and its property functions."""
+    yield from ((blueprint.args, blueprint.kwargs) for blueprint in network.blueprints())
+    yield from ((move.message,) for move in network.all_moves() if isinstance(move, Tell))
+    yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
+    yield from (network.within, *(function for pair in network.leads_to for function in pair))
+
+
+def repeat_policy(network: Network) -> Callable[[], bool]:
+    """Return whether to run the next handler twice: always, unless all code is deterministic."""
+    scan, calls = cache(lambda: SharedState([*node_inputs(network)])), count()
+    return lambda: next(calls) < REPEATED_CALLS or bool(network.harmless) or scan().should_repeat()
+
+
+def node_inputs(network: Network) -> Iterator[object]:
+    """Yield the values from which all code that a handler can run is reachable."""
+    for node in (node for nodes in network.initial_nodes() for node in nodes.values()):
+        yield (node.kind, node.args, node.kwargs) if isinstance(node, Blueprint) else node
+    for move in network.all_moves():
+        if isinstance(move, Tell) or not isinstance(move, Move):
+            yield getattr(move, "message", move)
+
+
+def may_restart(network: Network) -> bool:
+    return bool(network.crashes) or any(
+        isinstance(move, Restart) or not isinstance(move, Move) for move in network.all_moves()
+    )
+
+
+def observes_send_order(network: Network) -> bool:
+    """Return whether anything can see the order of one handler's sends to different nodes."""
+    kinds = {
+        node.kind if isinstance(node, Blueprint) else type(node)
+        for nodes in network.initial_nodes()
+        for node in nodes.values()
+    }
+    return bool(network.at_once) or any(
+        callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
+    )

@@ -1,0 +1,178 @@
+"""Snapshots, each of which stands for all known local states that differ only in dict order.
+
+Order is never assumed to be irrelevant. Every input and property that is applied to a snapshot is
+applied to each of its *variants*, including those found later. If two variants disagree, the model
+is rebuilt with order kept for that node class. So the merged graph is bisimilar to the exact one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Hashable, Mapping
+from functools import cached_property, partial
+from typing import Any, NoReturn
+
+from roamcheck.model.compiler.steps import BranchLimitExceeded
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.handlers import MAY_BRANCH, QUERIES
+from roamcheck.nodes.outcomes import HandlerCall, Outcome
+from roamcheck.nodes.sends import Raised
+from roamcheck.nodes.values.identity import canonical, identity
+from roamcheck.nodes.values.set_order import order_error
+from roamcheck.nodes.values.snapshot import Snapshot, unpack
+
+from .calls import NodeFailure
+from .table import LocalState, ReactionTable, Transition, call_key, node_paths
+
+KEEPS_ORDER = "dict order of "  # with a class name, a key of the branch limits
+MAX_TEXT_LENGTH = 400
+
+
+class MergedSnapshot(Snapshot):
+    """The engine's value for a class node."""
+
+    def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
+        self.merger, self.digest, self.variants = merger, digest, [state]
+        self.name, self.kind = state.definition.name, state.definition.kind
+        self.is_merged = merger.merges(self.kind)
+        # By `call_key`: the call, and its results by a key that all variants must share.
+        self.reactions: dict[str, tuple[HandlerCall, dict[str, Any]]] = {}
+        self.watchers: dict[Hashable, Callable[[], object]] = {}  # called for each new variant
+
+    def restore(self) -> Any:
+        return self.variants[0].restore()
+
+    def paths(self) -> Mapping[str, str]:
+        state = self.variants[0]
+        return node_paths(state.definition, state.form, state.timers)
+
+    def constructor_arguments(self) -> Any:
+        return unpack(self.variants[0].definition.arguments)
+
+    def outcomes(self, call: HandlerCall) -> list[Outcome]:
+        if self.has_failed:
+            return [(self, ())]
+        results, outcomes = self.merger.react(self, call), list[Outcome]()
+        if results[1:] and call.event not in MAY_BRANCH:
+            raise order_error(call, "but must have a single result")
+        for result in results:
+            if not isinstance(result, NodeFailure):
+                outcomes.append(result)
+            elif result.place in self.merger.excluded:
+                outcomes.append((self.failed, ()))
+            elif len(results) == 1 or call.event == "start":
+                raise result.with_traceback(None)
+            else:
+                outcomes.append((self, (Raised(result),)))
+        return outcomes
+
+    def timers(self) -> Mapping[str, Any]:
+        return dict(self.query("timers"))
+
+    def actions(self) -> tuple[Any, ...]:
+        return tuple(self.query("actions"))
+
+    def query(self, event: str) -> list[Any]:
+        items = self.merger.react(self, HandlerCall(self.name, event))
+        if items and isinstance(items[0], NodeFailure):
+            raise HandlerError(items[0].call, items[0].error)
+        return items
+
+    @cached_property
+    def failed(self) -> MergedSnapshot:
+        """This node after an exception that has already been reported."""
+        marked = MergedSnapshot(self.merger, f"{self.digest}!", self.variants[0])
+        marked.has_failed = True
+        return marked
+
+    @cached_property
+    def text(self) -> str:
+        inside = ", ".join(f"{path}={text}" for path, text in self.paths().items())
+        return f"{self.kind.__name__}({inside[:MAX_TEXT_LENGTH]}{inside[MAX_TEXT_LENGTH:] and '…'})"
+
+    def __repr__(self) -> str:
+        return self.text
+
+
+class Merger:
+    """The snapshots of one build of a model. `excluded` holds the places of pruned failures."""
+
+    def __init__(
+        self, table: ReactionTable, branch_limits: Container[str], excluded: Container[str]
+    ) -> None:
+        self.table, self.branch_limits, self.excluded = table, branch_limits, excluded
+        self.by_digest: dict[str, MergedSnapshot] = {}
+        self.by_state: dict[LocalState, MergedSnapshot] = {}
+        self.obligations: list[Callable[[], object]] = []  # comparisons that are still to be made
+
+    def merges(self, kind: type) -> bool:
+        return self.table.may_merge and KEEPS_ORDER + kind.__name__ not in self.branch_limits
+
+    def snapshot(self, state: LocalState) -> MergedSnapshot:
+        """Return a state's snapshot. A new variant must match all that was applied to it."""
+        if state not in self.by_state:
+            digest = state.unordered_digest if self.merges(state.definition.kind) else state.digest
+            if (snapshot := self.by_digest.get(digest)) is None:
+                snapshot = self.by_digest[digest] = MergedSnapshot(self, digest, state)
+            else:
+                snapshot.variants.append(state)
+                self.obligations += snapshot.watchers.values()
+                self.obligations += [
+                    partial(self.compare, state, *known) for known in snapshot.reactions.values()
+                ]
+            self.by_state[state] = snapshot
+        return self.by_state[state]
+
+    def react(self, snapshot: MergedSnapshot, call: HandlerCall) -> list[Any]:
+        """Return the results of a call, on which all variants agree. May request a rebuild."""
+        key = call_key(call)
+        if key not in snapshot.reactions:
+            known = snapshot.reactions[key] = call, self.results(snapshot.variants[0], call)
+            self.obligations += [
+                partial(self.compare, state, *known) for state in snapshot.variants[1:]
+            ]
+        self.discharge()
+        return [*snapshot.reactions[key][1].values()]
+
+    def discharge(self) -> None:
+        """Make the pending comparisons. One that raises stays pending, so it cannot be missed."""
+        while self.obligations:
+            last = len(self.obligations) - 1
+            self.obligations[last]()
+            del self.obligations[last]
+
+    def results(self, state: LocalState, call: HandlerCall) -> dict[str, Any]:
+        """Return one variant's distinct results, in an order that all variants share."""
+        try:
+            results = self.table.react(state, call)
+        except NodeFailure as failure:
+            return {failure.place: failure}
+        if call.event in QUERIES:
+            return {identity(item): item for item in results}
+        failures = {result.place: result for result in results if isinstance(result, NodeFailure)}
+        outcomes = [
+            (self.snapshot(result.state), result.sends)
+            for result in results
+            if not isinstance(result, NodeFailure)
+        ]
+        if any(self.hides_step(state, call, r) for r in results if isinstance(r, Transition)):
+            keep_order(state.definition.kind)
+        if outcomes[1:]:
+            outcomes.sort(key=canonical)
+        return {identity(outcome): outcome for outcome in outcomes} | dict(sorted(failures.items()))
+
+    def hides_step(self, state: LocalState, call: HandlerCall, result: Transition) -> bool:
+        """Return whether a fair step may change only the order, and so pass for quiescence."""
+        if result.state is state or self.by_state[result.state] is not self.by_state[state]:
+            return False
+        if call.event == "timeout" or state.definition.observes_send_order:
+            return True
+        return any(type(send) is tuple and send[0] == call.name for send in result.sends)
+
+    def compare(self, state: LocalState, call: HandlerCall, expected: dict[str, Any]) -> None:
+        if self.results(state, call).keys() != expected.keys():
+            keep_order(state.definition.kind)
+
+
+def keep_order(kind: type) -> NoReturn:
+    """Request a model in which the states of this class are not merged."""
+    raise BranchLimitExceeded(1, KEEPS_ORDER + kind.__name__)

@@ -1,0 +1,93 @@
+"""Copy messages: once when they are sent, and again for each delivery."""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from enum import Enum
+from typing import Any
+
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.freezing import UnsupportedState, digest, freeze
+from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.references import References
+from roamcheck.nodes.values.sets import CHOICE_SETS
+from roamcheck.nodes.values.snapshot import Packet
+from roamcheck.nodes.values.text import format_form
+from roamcheck.nodes.values.thawing import thaw
+
+ATOMS = frozenset({str, int, bool, bytes, type(None)})
+
+
+class FrozenPacket(Packet):
+    """A message in its frozen form."""
+
+    def __init__(self, form: Any, references: References) -> None:
+        self.form, self.references, self.digest = form, references, digest(form)
+
+    def unpack(self) -> Any:
+        return thaw(self.form, self.references)
+
+    def __repr__(self) -> str:
+        return format_form(self.form, self.references)
+
+
+class Packer:
+    """Converts messages to immutable values and back. Equal messages share one value."""
+
+    def __init__(self, references: References) -> None:
+        self.references = references
+        self.by_form: dict[Any, Any] = {}
+
+    def pack(self, message: Any, noun: str = "message") -> Any:
+        """Return an immutable message by value, and any other as a Packet. Raises ModelError."""
+        if is_atomic(message) or isinstance(message, Packet):
+            return message
+        try:
+            frozen = freeze(message, self.references, copies_containers=True)
+            if frozen.holds_node or not frozen.is_thawable:
+                raise ModelError(
+                    f"{noun} is a node, a node's method or a generator, or holds one: send data"
+                )
+            if frozen.form not in self.by_form:
+                copy = thaw(frozen.form, self.references)
+                is_value = is_immutable(copy, self.references.constants)
+                self.by_form[frozen.form] = (
+                    copy if is_value else FrozenPacket(frozen.form, self.references)
+                )
+        except UnsupportedState as error:
+            raise ModelError(f"{noun}{error.path} is {error}: send data") from None
+        return self.by_form[frozen.form]
+
+    def for_handler(self, message: Any, sets: Any = CHOICE_SETS) -> Any:
+        """Return a fresh copy of a packed message, in which set order is a choice by default."""
+        if is_atomic(message):
+            return message
+        try:
+            is_packet = isinstance(message, FrozenPacket)
+            frozen = message if is_packet else freeze(message, self.references)
+            return thaw(frozen.form, self.references, sets)
+        except UnsupportedState as error:  # it comes from a frozen node
+            raise ModelError(f"message{error.path} is {error}: send data") from None
+
+
+def is_atomic(value: Any) -> bool:
+    """Return whether a value needs no copy: a scalar, or a plain tuple of such values."""
+    kind = type(value)
+    return kind in ATOMS or (kind is tuple and all(map(is_atomic, value)))
+
+
+def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
+    """Return whether a value is one that a frozen node could hold and send.
+
+    The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
+    """
+    kind = type(value)
+    if kind in ATOMS or isinstance(value, Enum) or (kind is float and value == value):
+        return True
+    if id(value) in constants:
+        return False
+    if isinstance(value, tuple | frozenset):
+        return not kind.__dictoffset__ and all(is_immutable(part, constants) for part in value)
+    params = vars(kind).get("__dataclass_params__")
+    is_record = params is not None and params.frozen and params.eq
+    return is_record and is_immutable(tuple(attributes(value).values()), constants)

@@ -1,0 +1,167 @@
+"""Present live objects as snapshots, so that `run` executes the same steps as the checker."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+from roamcheck.model.network import Network
+from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot, RandomSource
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.outcomes import HandlerCall, Outcome
+from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.values.freezing import digest
+from roamcheck.nodes.values.identity import canonical
+from roamcheck.nodes.values.snapshot import unpack
+
+from .calls import MAX_RUNS, NodeDefinition, Script
+from .live import LiveNode
+from .lowering import ClassNodes, pack_moves
+from .table import node_paths
+from .views import Views
+
+
+def live_layout(network: Network) -> LiveLayout:
+    """Return the layout of a network whose class nodes are built by their own processes."""
+    classes = ClassNodes(network, False)
+    views = Views(classes.packer, False)
+    initial = [
+        {
+            name: UnbuiltNode(classes.define(name, node)) if isinstance(node, Blueprint) else node
+            for name, node in nodes.items()
+        }
+        for nodes in network.initial_nodes()
+    ]
+    moves, may = pack_moves(network.moves, views), pack_moves(network.may, views)
+    lowered = replace(network, nodes=initial, moves=moves, may=may)
+    return LiveLayout(lowered, has_dialling=True, objects=views)
+
+
+class UnbuiltNode(LiveSnapshot):
+    """A class node before its launch. It has no state and ignores every event."""
+
+    def __init__(self, definition: NodeDefinition) -> None:
+        self.definition, self.kind = definition, definition.kind
+        self.digest = digest(canonical((definition.name, self.kind, definition.arguments)))
+
+    def launch(self, rng: RandomSource, uses_stubs: bool) -> LiveSnapshot:
+        with reporting_failures(HandlerCall(self.definition.name, "__init__")):
+            return RunningState(RunningNode(self.definition, uses_stubs, rng))
+
+    def constructor_arguments(self) -> Any:
+        return unpack(self.definition.arguments)
+
+    def restore(self) -> Any:
+        return LiveNode(self.definition, uses_stubs=False).node
+
+    def paths(self) -> Mapping[str, str]:
+        return {}
+
+    def outcomes(self, call: HandlerCall) -> list[Outcome]:
+        return [(self, ())]
+
+    def timers(self) -> Mapping[str, Any]:
+        return {}
+
+    def actions(self) -> tuple[Any, ...]:
+        return ()
+
+
+class RunningNode(LiveNode):
+    """A live node, with what its successive states share."""
+
+    def __init__(self, definition: NodeDefinition, uses_stubs: bool, rng: RandomSource) -> None:
+        super().__init__(definition, uses_stubs)
+        self.rng = rng
+        self.state: RunningState | None = None  # that the object is in; None after a failed call
+        self.last_call: HandlerCall | None = None
+
+
+class RunningState(UnbuiltNode):
+    """A state of a live object. If its step is abandoned, the previous state rewinds the object."""
+
+    def __init__(self, live: RunningNode) -> None:
+        self.live, self.definition, self.kind = live, live.definition, live.definition.kind
+        self.checkpoint = live.checkpoint()
+        self.digest = digest((self.checkpoint.form, repr(sorted(live.timers.items()))))
+        live.state = self
+
+    def restore(self) -> Any:
+        """Return the one live object, in this state."""
+        live = self.live
+        if live.state is not self:
+            live.rewind(self.checkpoint, live.last_call)
+            live.state = self
+            if live.node is not self.checkpoint.node:
+                self.checkpoint = live.checkpoint()
+        return live.node
+
+    @cached_property
+    def texts(self) -> Mapping[str, str]:
+        return node_paths(self.definition, self.checkpoint.form, self.checkpoint.timers.items())
+
+    def paths(self) -> Mapping[str, str]:
+        return self.texts
+
+    def outcomes(self, call: HandlerCall) -> list[Outcome]:
+        """Return one random outcome. LATER and an idle timer stand only if all choices agree."""
+        untried: list[Script] = [()]
+        for _ in range(MAX_RUNS):
+            outcome = self.attempt(call, untried)
+            is_idle = call.event == "timeout" and outcome in (
+                (self, ()),
+                (self, (ResetTimer(*call.arguments),)),
+            )
+            if not untried or (outcome is not None and not is_idle):
+                break
+        if is_idle:  # the caller keeps this state, but ignored attributes may have changed
+            self.checkpoint, self.live.state = self.live.checkpoint(), self
+        return [] if outcome is None else [outcome]
+
+    def attempt(self, call: HandlerCall, untried: list[Script]) -> Outcome | None:
+        """Follow one untried script, then choose at random and add the alternatives."""
+        live, taken = self.live, list[int]()
+        script = untried.pop(live.rng.randrange(len(untried)))
+
+        def choose(options: Sequence[Any]) -> int:
+            if len(taken) < len(script):
+                index = script[len(taken)] % len(options)
+            else:
+                index = live.rng.randrange(len(options))
+                untried.extend((*taken, other) for other in range(len(options)) if other != index)
+            taken.append(index)
+            return index
+
+        self.restore()
+        live.state, live.last_call = None, call
+        with reporting_failures(call):
+            effects = live.handle(call, choose)
+        if effects is None:
+            return None
+        return RunningState(live), tuple(effects.sends)
+
+    def timers(self) -> Mapping[str, Any]:
+        return dict(self.query("timers"))
+
+    def actions(self) -> tuple[Any, ...]:
+        return tuple(self.query("actions"))
+
+    def query(self, name: str) -> list[Any]:
+        self.restore()
+        with reporting_failures(HandlerCall(self.definition.name, name)):
+            return self.live.query(name)
+
+
+@contextmanager
+def reporting_failures(call: HandlerCall) -> Iterator[None]:
+    """Turn an exception in user code into a HandlerError."""
+    try:
+        yield
+    except (ModelError, MemoryError):
+        raise
+    except (Exception, SystemExit) as error:
+        raise HandlerError(call, error) from error

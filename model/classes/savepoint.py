@@ -1,0 +1,78 @@
+"""Undo changes to a graph of objects in place.
+
+Nothing is copied deeply, so aliases stay valid and the graph may hold sockets or generators. What
+happens inside those cannot be undone.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from enum import Enum
+from functools import partial
+from logging import Logger
+from random import Random
+from types import CellType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
+from roamcheck.nodes.values.identity import SCALARS, attributes
+
+SHARED = (type, ModuleType, Enum, Logger)  # never part of a node's state
+
+
+class Savepoint:
+    """The contents of every mutable object that is reachable from `root`."""
+
+    def __init__(self, root: object) -> None:
+        self.undo: list[Callable[[], object]] = []
+        queue, seen = [root], set[int]()
+        for value in queue:  # the queue grows during the loop
+            if not (type(value) in SCALARS or isinstance(value, SHARED) or id(value) in seen):
+                seen.add(id(value))
+                queue.extend(self.save(value))
+
+    def roll_back(self) -> None:
+        for undo in self.undo:
+            undo()
+
+    def save(self, value: Any) -> Iterator[Any]:
+        """Record how to restore one object, and yield the objects that it holds."""
+        if isinstance(value, FunctionType):
+            yield from value.__closure__ or ()
+        elif isinstance(value, MethodType):
+            yield value.__self__
+        elif isinstance(value, CellType):
+            with suppress(ValueError):  # an unbound variable
+                self.undo.append(partial(setattr, value, "cell_contents", value.cell_contents))
+                yield value.cell_contents
+        else:
+            yield from self.save_content(value)
+            if type(value).__dictoffset__:
+                yield vars(value)
+            stored = attributes(value)
+            if hasattr(type(value), "__slots__"):
+                self.undo.append(partial(restore_slots, value, stored))
+            yield from stored.values()
+
+    def save_content(self, value: Any) -> Iterator[Any]:
+        if isinstance(value, CONTAINERS):
+            items = content_of(value)
+            self.undo.append(partial(refill, value, items))
+            yield from () if isinstance(items, bytes) else items
+        elif isinstance(value, tuple | frozenset):
+            yield from value
+        elif isinstance(value, array):
+            self.undo.append(partial(value.__setitem__, slice(None), value[:]))
+        elif type(value) is Random:
+            self.undo.append(partial(value.setstate, value.getstate()))
+
+
+def restore_slots(value: object, stored: dict[str, Any]) -> None:
+    current = attributes(value)
+    for name in current.keys() - stored.keys():
+        object.__delattr__(value, name)
+    for name, part in stored.items():
+        if name not in current or current[name] is not part:
+            object.__setattr__(value, name, part)

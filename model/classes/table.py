@@ -1,0 +1,274 @@
+"""The exact local states of class nodes, and their memoized reactions.
+
+The table outlives the rebuilds of a model, so a handler runs once per local state and input.
+"""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Callable
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.channels import sort_key
+from roamcheck.nodes.class_node import Node, allocate
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.sends import FIFO
+from roamcheck.nodes.values.freezing import Frozen, UnsupportedState, digest, freeze
+from roamcheck.nodes.values.hash_tables import CHANGED_KEY
+from roamcheck.nodes.values.identity import canonical, distinct, identity
+from roamcheck.nodes.values.set_order import order_error
+from roamcheck.nodes.values.sets import CHOICE_SETS
+from roamcheck.nodes.values.text import paths
+from roamcheck.nodes.values.thawing import thaw
+
+from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, all_choices
+
+RUNS_PER_COLLECTION = 64
+NOT_REPEATABLE = (
+    "does something else when it runs again: a node may depend on nothing but itself and its input"
+)
+
+
+class Derivation(NamedTuple):
+    """One way to reach a local state: a call in the previous state, or `__init__`."""
+
+    previous: LocalState | None
+    call: HandlerCall
+    script: Script
+
+
+class LocalState:
+    """A node's attributes and running timers, including the order of its dicts."""
+
+    def __init__(
+        self,
+        definition: NodeDefinition,
+        frozen: Frozen,
+        timers: tuple[Any, ...],
+        context: str,
+        derivation: Derivation | None,
+    ) -> None:
+        self.definition, self.timers, self.derivation = definition, timers, derivation
+        self.form, self.has_order, self.context = frozen.form, frozen.has_order, context
+        self.is_thawable = frozen.is_thawable and not definition.kind.ignore
+        self.has_sets = frozen.has_sets
+        self.unordered_digest = ""  # shared by states that differ only in order; set if merging
+        self.reactions: dict[str, tuple[Any, ...]] = {}  # by `call_key`
+
+    @cached_property
+    def digest(self) -> str:
+        return digest((self.form, self.context))
+
+    def restore(self, chooses_set_order: bool = False) -> Node:
+        """Return a live node: thawed if possible, otherwise by running its inputs again."""
+        history: list[Derivation] = []
+        state: LocalState | None = self
+        while state is not None:
+            if state.is_thawable:
+                sets = CHOICE_SETS if chooses_set_order or history else {}
+                try:
+                    node: Node = thaw(state.form, self.definition.references, sets)
+                    break
+                except UnsupportedState:
+                    state.is_thawable = False
+            assert state.derivation is not None
+            history.append(state.derivation)
+            state = state.derivation.previous
+        else:
+            node = allocate(self.definition.kind)
+        for previous, call, script in reversed(history):
+            timers = () if previous is None else previous.timers
+            try:
+                ScriptedCall(self.definition, node, timers, script).run(call)
+            except NodeFailure:
+                raise ModelError(f"{call} {NOT_REPEATABLE}") from None
+        return node
+
+    def describe_change(self, node: Node) -> str | None:
+        """Return the first difference between a live node and this state, or None."""
+        form = freeze_node(self.definition, node).form
+        if form == self.form:
+            return None
+        before, after = (paths(each, self.definition.references) for each in (self.form, form))
+        for path in before | after:
+            old, new = before.get(path, "(unset)"), after.get(path, "(unset)")
+            if old != new:
+                return f"{self.definition.name}.{path} {old} → {new}"
+        return "the order, sharing or internal state of its objects"
+
+
+class Transition(NamedTuple):
+    state: LocalState
+    sends: tuple[Any, ...]
+
+
+class ReactionTable:
+    """Interns local states and computes their reactions.
+
+    With `may_restart`, the constructor's arguments are part of a state. With `may_merge`, each
+    state gets an `unordered_digest`. `should_repeat` decides whether a call runs a second time.
+    """
+
+    def __init__(
+        self, may_restart: bool, may_merge: bool, should_repeat: Callable[[], bool]
+    ) -> None:
+        self.should_repeat = should_repeat
+        self.may_restart, self.may_merge = may_restart, may_merge
+        self.states: dict[tuple[Any, str], LocalState] = {}
+        self.runs = 0
+        self.ordered_constructors: set[str] = set()  # classes whose __init__ depends on set order
+        self.sampled_call: HandlerCall | None = None  # one that iterated over a large set
+
+    def initial_state(self, definition: NodeDefinition) -> LocalState:
+        """Return the state after `__init__`. Its exceptions propagate."""
+        call = HandlerCall(definition.name, "__init__")
+        effects, result = self.run_twice(definition, None, call, ())
+        if isinstance(result, NodeFailure):
+            raise result.error
+        assert result is not None
+        for script in effects.alternatives():
+            other = self.run(definition, Derivation(None, call, script), is_guarded=False)[1]
+            if result_key(other) != result_key(result):
+                self.ordered_constructors.add(definition.kind.__name__)
+                break
+        return result.state
+
+    def react(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+        """Return a handler's Transitions and NodeFailures, or the items that a query lists."""
+        key = call_key(call)
+        if key not in state.reactions:
+            if call.event in QUERIES:
+                state.reactions[key] = self.query(state, call)
+            else:
+                results = all_choices(
+                    call, lambda script: self.run_twice(state.definition, state, call, script)
+                )
+                state.reactions[key] = tuple(filter(None, results))
+        return state.reactions[key]
+
+    def query(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
+        """Call `timers` or `actions` under every set order. Raises NodeFailure, ModelError."""
+        definition = state.definition
+        if not callable(getattr(definition.kind, call.event, None)):
+            return state.timers if call.event == "timers" else ()
+        node = state.restore(chooses_set_order=True)
+
+        def run(script: Script) -> tuple[ScriptedCall, list[Any]]:
+            effects = ScriptedCall(definition, node, state.timers, script)
+            items = effects.run(call, is_guarded=True)
+            self.after_run(effects, call)
+            return effects, items
+
+        results = all_choices(call, run)
+        if (change := state.describe_change(node)) is not None:
+            raise ModelError(f"{call} changes the node: {change}; it may only look")
+        if call.event == "actions":
+            return distinct(sorted((item for items in results for item in items), key=sort_key))
+        if any(items != results[0] for items in results):
+            raise order_error(call, "but must have a single result")
+        return tuple(results[0])
+
+    def run_twice(
+        self,
+        definition: NodeDefinition,
+        state: LocalState | None,
+        call: HandlerCall,
+        script: Script,
+    ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
+        """Run a handler under the guards, then again. Raises ModelError if the runs differ."""
+        derivation = Derivation(state, call, script)
+        first, result = self.run(definition, derivation, is_guarded=True)
+        self.after_run(first, call)
+        if not self.should_repeat():
+            return first, result
+        second, repeated = self.run(definition, derivation, is_guarded=False)
+        if first.widths != second.widths or result_key(result) != result_key(repeated):
+            definition.guards.verify()  # a changed global is the better explanation
+            change = isinstance(result, Transition) and result.state.describe_change(second.node)
+            raise ModelError(f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}")
+        return first, result
+
+    def after_run(self, effects: ScriptedCall, call: HandlerCall) -> None:
+        effects.definition.guards.after_call(call)
+        if effects.set_orders.is_sampled:
+            self.sampled_call = self.sampled_call or call
+
+    def run(
+        self, definition: NodeDefinition, derivation: Derivation, is_guarded: bool
+    ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
+        """Restore a node, run a handler and freeze the result, which is None for LATER."""
+        state, call, script = derivation
+        self.runs += 1
+        if not self.runs % RUNS_PER_COLLECTION and not gc.isenabled():
+            gc.collect(1)  # engines disable the collector, but live nodes have cycles
+        node = allocate(definition.kind) if state is None else state.restore(True)
+        effects = ScriptedCall(definition, node, () if state is None else state.timers, script)
+        try:
+            if not effects.run(call, is_guarded):
+                return effects, None
+        except NodeFailure as failure:
+            return effects, failure
+        sends = tuple(effects.sends)
+        if sends[1:] and not definition.observes_send_order:
+            sends = FIFO.normalize(sends, across_receivers=True)
+        timers = tuple(sorted(effects.timers.items()))
+        return effects, Transition(self.intern(definition, node, timers, derivation), sends)
+
+    def intern(
+        self,
+        definition: NodeDefinition,
+        node: Node,
+        timers: tuple[Any, ...],
+        derivation: Derivation | None,
+    ) -> LocalState:
+        """Return the state that a live node is in. Raises ModelError if it cannot be frozen."""
+        frozen = freeze_node(definition, node, derivation and derivation.call)
+        origin = canonical(definition.arguments) if self.may_restart else ""
+        key = frozen.form, repr((definition.name, timers, origin))
+        state = self.states.get(key)
+        if state is None:
+            state = LocalState(definition, frozen, timers, key[1], derivation)
+            if self.may_merge:
+                unordered = freeze_node(definition, node, unordered=True)
+                state.unordered_digest = digest((unordered.form, state.context))
+            self.states[key] = state
+        return state
+
+
+def freeze_node(
+    definition: NodeDefinition, node: Any, call: object = None, unordered: bool = False
+) -> Frozen:
+    """Freeze a node. Raises ModelError, with the attribute path, for unsupported state."""
+    ignore = definition.kind.ignore
+    try:
+        return freeze(node, definition.references, unordered=unordered, ignore=ignore)
+    except UnsupportedState as error:
+        hint = (
+            "remove the key before changing it"
+            if str(error) == CHANGED_KEY
+            else "keep it out of the node, or name the attribute in ignore"
+        )
+        raise ModelError(
+            f"{f'{call}: ' if call else ''}{definition.name}{error.path} is {error}: {hint}"
+        ) from None
+
+
+def node_paths(definition: NodeDefinition, form: Any, timers: Any) -> dict[str, str]:
+    """Return a node's texts by path, without its name but with its (timer, seconds) pairs."""
+    texts = paths(form, definition.references)
+    if texts.get("name") == repr(definition.name):
+        del texts["name"]
+    return texts | {f"timer {name}": "running" for name, _ in timers}
+
+
+def call_key(call: HandlerCall) -> str:
+    return f"{call.event}{identity(call.arguments)}{call.connection}"
+
+
+def result_key(result: Transition | NodeFailure | None) -> object:
+    if isinstance(result, Transition):
+        return result.state, identity(result.sends)
+    return result and result.place

@@ -1,0 +1,165 @@
+"""Evaluate properties on class nodes.
+
+A property sees copies of the nodes, never the stored states. It is evaluated once per distinct
+value of the attributes that it reads, and on every variant of a snapshot that differs in them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from functools import cache, lru_cache, partial
+from itertools import product
+from typing import Any, NamedTuple
+
+from roamcheck.model.compiler.steps import BranchLimitExceeded
+from roamcheck.nodes.analysis.field_reads import fields_read
+from roamcheck.nodes.values.identity import PLAIN, attributes, encode_tuple, node_identity
+from roamcheck.nodes.values.snapshot import ObjectLayer, PropertyCall
+
+from .merging import MergedSnapshot, keep_order
+from .packets import Packer
+from .table import LocalState, freeze_node
+
+FRESH_COPIES = "properties that change their arguments"  # a key of the branch limits
+MAX_RESULTS = 200_000  # memoized per property
+MAX_RESTORED = 4096  # kept for further projections of the same local state
+Fields = tuple[str, ...] | None  # None: the whole node
+
+
+class Projection(NamedTuple):
+    """A local state restricted to the attributes that a property reads."""
+
+    key: Hashable
+    has_order: bool  # whether another variant may look different
+
+
+class Views(ObjectLayer):
+    """Provides the copies. With `shares_copies`, calls reuse them until one changes a copy."""
+
+    def __init__(self, packer: Packer, shares_copies: bool) -> None:
+        self.packer, self.shares_copies = packer, shares_copies
+        self.lent: set[LocalState] = set()  # the copies that the current call has received
+        self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
+        self.copies: dict[LocalState, Any] = {}
+        self.keys: dict[Any, int] = {}  # by frozen form
+        # No property sees these copies, so they need no verification.
+        self.private_copy = lru_cache(MAX_RESTORED)(LocalState.restore)
+        self.projection = cache(self.project)
+
+    def pack(self, message: Any) -> Any:
+        return self.packer.pack(message)
+
+    def view(self, node: Any) -> Any:
+        if not isinstance(node, MergedSnapshot):
+            return node
+        if node.is_merged:
+            keep_order(node.kind)
+        return self.copy(node.variants[0])
+
+    def projected_key(self, node: Any, fields: Fields) -> Hashable:
+        key, has_order = self.projection(node.variants[0], fields)
+        # Where variants may differ, the property must see this very snapshot, to watch it.
+        return node.digest if has_order and node.is_merged else key
+
+    def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        return ObjectProperty(self, function, call)
+
+    def copy(self, state: Any) -> Any:
+        """Return the live object for a local state. Any other argument is returned as it is."""
+        if not isinstance(state, LocalState):
+            return state
+        if not self.shares_copies:
+            return state.restore()
+        if state not in self.copies:
+            self.copies[state] = state.restore()
+        self.lent.add(state)
+        return self.copies[state]
+
+    def project(self, state: LocalState, fields: Fields) -> Projection:
+        if fields is None or state.definition.kind.ignore:
+            return Projection(state, state.has_order)
+        stored = attributes(self.private_copy(state))
+        parts = tuple((name, stored[name]) for name in fields if name in stored)
+        if all(type(value) in PLAIN for _, value in parts):
+            return Projection((state.definition.kind, *map(encode_tuple, parts)), False)
+        frozen = freeze_node(state.definition, parts)
+        key = self.keys.setdefault((state.definition.kind, frozen.form), len(self.keys))
+        return Projection(key, frozen.has_order)
+
+    def call(self, prop: ObjectProperty, states: dict[str, Any]) -> bool | str:
+        """Evaluate a property on copies of these local states.
+
+        A copy is compared after each property first sees it, before another can undo a change.
+        """
+        self.lent.clear()
+        try:
+            result = prop.call({name: self.copy(state) for name, state in states.items()})
+        except Exception:
+            self.verify()  # an earlier call may have damaged a copy
+            raise
+        if not self.lent <= prop.verified:
+            self.require_unchanged(self.lent - prop.verified)
+            prop.verified |= self.lent
+        return result
+
+    def verify(self) -> None:
+        self.require_unchanged(self.copies)
+
+    def require_unchanged(self, states: Iterable[LocalState]) -> None:
+        """Request a model that makes fresh copies, if a property has changed a shared one."""
+        if any(state.describe_change(self.copies[state]) for state in states):
+            raise BranchLimitExceeded(1, FRESH_COPIES)
+
+
+class ObjectProperty:
+    """A property function that accepts snapshots."""
+
+    def __init__(self, views: Views, function: Callable[..., Any], call: PropertyCall) -> None:
+        self.views, self.call = views, call
+        self.verified = views.verified.setdefault(id(function), set())
+        self.fields = cache(partial(fields_read, function))
+        self.results: dict[tuple[Hashable, ...], bool | str] = {}
+
+    def __call__(self, arguments: dict[str, Any]) -> bool | str:
+        if "net" in arguments:
+            return self.with_network(arguments)
+        options, ordered = list[dict[Hashable, Any]](), list[MergedSnapshot]()
+        for name, node in arguments.items():
+            if type(node) is not MergedSnapshot:
+                options.append({node_identity(node): node})
+                continue
+            fields, first = self.fields(name, node.kind), node.variants[0]
+            key, has_order = self.views.projection(first, fields)
+            if has_order and node.is_merged:
+                ordered.append(node)
+                options.append({self.views.projection(v, fields).key: v for v in node.variants})
+            else:
+                options.append({key: first})
+        results = [self.evaluate(arguments, options, keys) for keys in product(*options)]
+        for node in ordered:
+            if node.variants[1:] and len({result is True for result in results}) > 1:
+                keep_order(node.kind)
+            node.watchers[self, *map(id, arguments.values())] = partial(self, arguments)
+        return results[0]
+
+    def evaluate(
+        self, names: dict[str, Any], options: list[dict[Hashable, Any]], keys: tuple[Hashable, ...]
+    ) -> bool | str:
+        """Return the memoized result for one choice of variants."""
+        if keys not in self.results:
+            if len(self.results) >= MAX_RESULTS:
+                self.results.clear()
+            states = map(dict.__getitem__, options, keys)
+            self.results[keys] = self.views.call(self, dict(zip(names, states, strict=True)))
+        return self.results[keys]
+
+    def with_network(self, arguments: dict[str, Any]) -> bool | str:
+        """Evaluate a property that takes `net`. It cannot be repeated for later variants."""
+        states = dict(arguments)
+        for name, node in arguments.items():
+            if type(node) is MergedSnapshot:
+                states[name] = node.variants[0]
+                fields = self.fields(name, node.kind)
+                if node.is_merged and self.views.projection(states[name], fields).has_order:
+                    keep_order(node.kind)
+        return self.views.call(self, states)

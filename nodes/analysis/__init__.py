@@ -1,0 +1,1 @@
+"""Which code and data a handler or property can reach, found without running it."""

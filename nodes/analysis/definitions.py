@@ -1,0 +1,111 @@
+"""Walks the objects that a model refers to, in the same order in every process."""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dis import get_instructions
+from functools import cached_property, partial
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.values.identity import SCALARS, attributes, canonical, is_standard
+
+from .origins import is_user_path
+
+Scope = Callable[[Any], bool]
+WRAPPERS: dict[type, tuple[str, ...]] = {
+    partial: ("func", "args", "keywords"),
+    MethodType: ("__func__", "__self__"),
+    staticmethod: ("__func__",),
+    classmethod: ("__func__",),
+    property: ("fget", "fset"),
+    cached_property: ("func",),
+}
+
+
+def reachable(root: object, enters: Scope | None = None) -> list[tuple[str, Any]]:
+    """Return each object that `root` refers to, with the first path to it in BFS order.
+
+    `enters` selects the classes, functions and modules to look into; by default, the user's.
+    """
+    queue, seen = [("", root)], {id(root)}
+    for path, item in queue:  # the queue grows during the loop
+        for edge, child in references(item, enters or is_user_code):
+            if type(child) not in SCALARS and id(child) not in seen:
+                seen.add(id(child))
+                queue.append((f"{path}/{edge}", child))
+    return queue
+
+
+def references(item: Any, enters: Scope) -> Iterator[tuple[object, Any]]:
+    """Yield the objects that `item` refers to, with labels."""
+    if isinstance(item, FunctionType):
+        yield from function_references(item, enters)
+    elif isinstance(item, type | ModuleType):
+        if enters(item):
+            for name, member in sorted(vars(item).items()):
+                if not name.startswith("__") or isinstance(member, FunctionType):
+                    yield name, member
+            yield from enumerate(item.__bases__ if isinstance(item, type) else ())
+    elif type(item) in WRAPPERS:
+        yield from ((name, getattr(item, name)) for name in WRAPPERS[type(item)])
+    else:
+        yield "type", type(item)
+        yield from members(item)
+        if enters(type(item)) or is_roamcheck(type(item)):
+            yield from sorted(attributes(item).items())
+        elif callable(item):
+            yield "wrapped", getattr(item, "__wrapped__", None)
+
+
+def members(item: Any) -> Iterator[tuple[object, Any]]:
+    """Yield a container's items. Unordered ones are skipped unless their encoding is unique."""
+    if isinstance(item, tuple | list):
+        yield from enumerate(item)
+    elif isinstance(item, dict | set | frozenset):
+        labelled = sorted(((canonical(key).decode(), key) for key in item), key=lambda p: p[0])
+        uses = Counter(label for label, _ in labelled)
+        for label, key in labelled:
+            if uses[label] == 1:
+                yield f"key {label}", key
+                yield label, item[key] if isinstance(item, Mapping) else None
+
+
+def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple[object, Any]]:
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # an unbound variable
+            yield name, cell.cell_contents
+    yield from enumerate(function.__defaults__ or ())
+    yield from sorted((function.__kwdefaults__ or {}).items())
+    if enters(function):
+        for name in sorted({*global_names(function.__code__)}):
+            yield name, function.__globals__.get(name)
+
+
+def global_names(code: CodeType) -> Iterator[str]:
+    yield from (op.argval for op in get_instructions(code) if op.opname == "LOAD_GLOBAL")
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from global_names(constant)
+
+
+def module_name(definition: Any) -> str:
+    return str(definition.__name__ if isinstance(definition, ModuleType) else definition.__module__)
+
+
+def is_roamcheck(definition: Any) -> bool:
+    return module_name(definition).partition(".")[0] == "roamcheck"
+
+
+def is_user_code(definition: Any) -> bool:
+    """Return whether a class, function or module is neither roamcheck's nor a library's."""
+    name = module_name(definition)
+    if name == "__main__":  # on an executor, the module of that name is Spark's worker
+        return True
+    if is_standard(definition) or is_roamcheck(definition):
+        return False
+    file = getattr(sys.modules.get(name), "__file__", None)
+    return file is None or name in sys.stdlib_module_names or is_user_path(file)

@@ -1,0 +1,76 @@
+"""Classify modules by who wrote them, which decides how closely the guards look at their code."""
+
+from __future__ import annotations
+
+import os
+import sys
+import sysconfig
+from collections.abc import Mapping
+from enum import Enum, auto
+from types import CodeType
+from typing import Any
+
+STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
+OWN_PACKAGES = tuple(
+    f"roamcheck.{name}."
+    for name in ("app", "checker", "model", "nodes", "server", "simulator", "spec")
+)
+# These read clocks and files and keep caches, but return nothing that a protocol acts on.
+DIAGNOSTIC_PACKAGES = frozenset(
+    {"logging", "warnings", "_py_warnings", "traceback", "linecache", "pdb", "bdb"}
+    | {"pytest", "_pytest", "hypothesis", "coverage", "debugpy", "IPython", "ipykernel"}
+    | {"rich", "loguru", "structlog", "tqdm", "colorama", "icecream", "matplotlib"}
+)
+# Treated like the standard library: large, and with internal caches.
+GENERAL_PACKAGES = frozenset(
+    {"attr", "attrs", "typing_extensions", "six", "pydantic", "pydantic_core"}
+    | {"numpy", "scipy", "pandas", "numba"}
+)
+
+
+class Origin(Enum):
+    USER = auto()
+    LIBRARY = auto()
+    STANDARD = auto()
+    DIAGNOSTIC = auto()
+    CHECKER = auto()
+
+    @property
+    def is_checked(self) -> bool:
+        """Whether the code is part of the system under test."""
+        return self in (Origin.USER, Origin.LIBRARY)
+
+
+def top_level(name: str) -> str:
+    return name.partition(".")[0]
+
+
+def is_user_path(path: str) -> bool:
+    is_installed = not {"site-packages", "dist-packages"}.isdisjoint(path.split(os.sep))
+    return not is_installed and not path.startswith(STANDARD_LIBRARY)
+
+
+def origin_of(namespace: Mapping[str, Any]) -> Origin:
+    """Return the origin of the module that has these globals."""
+    name, file = str(namespace.get("__name__")), namespace.get("__file__")
+    package = top_level(name)
+    if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
+        return Origin.CHECKER
+    if isinstance(file, str) and file.endswith(".py") and is_user_path(file):
+        return Origin.USER
+    if package in DIAGNOSTIC_PACKAGES:
+        return Origin.DIAGNOSTIC
+    if package in sys.stdlib_module_names or package in GENERAL_PACKAGES:
+        return Origin.STANDARD
+    return Origin.LIBRARY if file else Origin.USER
+
+
+def module_origin(name: object) -> Origin:
+    """Return the origin of a module by its name; it need not be imported."""
+    return origin_of(getattr(sys.modules.get(str(name)), "__dict__", {"__name__": name}))
+
+
+def location(code: CodeType, line: int | None) -> str:
+    """Return "model.py:7", or "package/module.py:7" for an installed library."""
+    _, installed, path = code.co_filename.rpartition(f"-packages{os.sep}")
+    return f"{path if installed else os.path.basename(path)}:{line or code.co_firstlineno}"

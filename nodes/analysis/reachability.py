@@ -1,0 +1,246 @@
+"""Find the code and the data outside a node that its handlers can reach.
+
+The scan follows the names that bytecode uses, not whole modules. Whatever else a test module or a
+notebook imports or defines is therefore neither visited nor watched.
+"""
+
+from __future__ import annotations
+
+import io
+import random
+import sys
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import cache, cached_property, partial, partialmethod, singledispatchmethod
+from types import (
+    BuiltinFunctionType,
+    CodeType,
+    FunctionType,
+    GetSetDescriptorType,
+    MemberDescriptorType,
+    MethodType,
+    MethodWrapperType,
+    ModuleType,
+)
+from typing import Any
+
+from roamcheck.nodes.guards.watches import (
+    ATOMS,
+    UNSET,
+    AttributeWatch,
+    GlobalsWatch,
+    Watch,
+    read_cell,
+    watches_for,
+)
+
+from .bytecode import global_names, imports, nested_code
+from .origins import Origin, module_origin, origin_of, top_level
+
+CachedFunction: type = type(cache(len))
+GLOBAL_RANDOM = vars(random)["_inst"]
+WRAPPERS: dict[type, tuple[str, ...]] = {
+    staticmethod: ("__func__",),
+    classmethod: ("__func__",),
+    property: ("fget", "fset", "fdel"),
+    cached_property: ("func",),
+    partial: ("func", "args", "keywords"),
+    partialmethod: ("func", "args", "keywords"),
+    singledispatchmethod: ("dispatcher",),
+    CachedFunction: ("__wrapped__",),
+    MethodType: ("__func__", "__self__"),
+    MethodWrapperType: ("__self__",),
+    BuiltinFunctionType: ("__self__",),
+    MemberDescriptorType: (),
+    GetSetDescriptorType: (),
+    CodeType: (),
+    io.TextIOWrapper: (),
+}
+# Their instances are immutable, although some cache derived values in attributes.
+VALUE_MODULES = frozenset(
+    {"typing", "typing_extensions", "dataclasses", "re", "pathlib", "ipaddress", "_struct"}
+    | {"datetime", "inspect", "attr", "pydantic", "pydantic_core", "os"}
+)
+DYNAMIC_IMPORT = frozenset({"__import__", "import_module", "modules"})
+REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
+
+
+class Scan:
+    """A breadth-first walk, in an order that is the same in every process."""
+
+    def __init__(self, is_harmless: Callable[[str], bool], follows_code: bool = True) -> None:
+        self.is_harmless, self.follows_code = is_harmless, follows_code
+        self.visited: dict[int, Any] = {}
+        self.code: dict[int, tuple[CodeType, dict[str, Any]]] = {}  # with its globals
+        self.variables: list[tuple[str, object]] = []  # globals, class attributes and defaults
+        self.watches: list[Watch] = []
+        self.namespaces: dict[int, GlobalsWatch] = {}
+        self.modules: list[ModuleType] = []  # those that the code holds as values
+        self.attributes: dict[str, None] = {}  # the names that it may look up in them
+        self.queue: deque[tuple[str, object]] = deque()
+        self.is_in_handler = False
+
+    def add(self, path: str, value: object) -> None:
+        self.queue.append((path, value))
+        self.finish()
+
+    def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        """Add code that a handler is about to execute, and its function or class."""
+        self.is_in_handler = True
+        try:
+            self.visit_code(code, namespace)
+            self.add("", namespace.get(top_level(code.co_qualname)))
+        finally:
+            self.is_in_handler = False
+
+    def finish(self) -> None:
+        while self.queue:
+            path, value = self.queue.popleft()
+            if type(value) not in ATOMS and id(value) not in self.visited:
+                self.visited[id(value)] = value
+                self.visit(path, value)
+
+    def visit(self, path: str, value: Any) -> None:
+        kind = type(value)
+        if kind in (tuple, frozenset):
+            members = (item for item in enumerate(value) if type(item[1]) not in ATOMS)
+            self.queue.extend((f"{path}[{index}]", member) for index, member in members)
+        elif kind in WRAPPERS:
+            self.queue.extend((path, getattr(value, name)) for name in WRAPPERS[kind])
+        elif not issubclass(kind, type | ModuleType | FunctionType):
+            self.visit_data(path, value)
+        elif not self.follows_code:
+            return
+        elif kind is FunctionType:
+            self.visit_function(value)
+        elif issubclass(kind, type):
+            self.visit_class(value)
+        else:
+            self.visit_module(value)
+
+    def visit_data(self, path: str, value: object) -> None:
+        kind = type(value)
+        if kind not in (list, dict, set):
+            if value is GLOBAL_RANDOM or not has_watchable_state(kind):
+                return
+            self.queue.append((path, kind))
+        for watch in watches_for(path, value):
+            self.watches.append(watch)
+            self.queue.extend(watch.members())
+
+    def visit_class(self, kind: type) -> None:
+        # Classes built by make_dataclass or new_class claim to belong to `types`.
+        if not module_origin(kind.__module__).is_checked and kind.__module__ != "types":
+            return
+        watch = AttributeWatch(f"{kind.__module__}.{kind.__qualname__}", kind, vars)
+        self.watches.append(watch)
+        for path, value in watch.members():
+            if callable(value) or type(value) in WRAPPERS or not path.endswith("__"):
+                self.add_variable(path, value)
+        self.queue.extend(("", base) for base in (*kind.__bases__, type(kind)))
+
+    def visit_function(self, function: FunctionType) -> None:
+        path, code = f"{function.__module__}.{function.__qualname__}", function.__code__
+        if not origin_of(function.__globals__).is_checked:  # such as singledispatch
+            self.queue.extend((path, vars(function).get(n)) for n in ("__wrapped__", "registry"))
+            return
+        if origin_of(function.__globals__) is Origin.USER or vars(function):
+            self.watches.append(watch := AttributeWatch(path, function, vars))
+            self.queue.extend(watch.members())
+        for name, value in defaults(function):
+            self.add_variable(f"{path}.{name}", value)
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            self.add_variable(f"{path}.{name}", *read_cell(cell))
+            if not self.is_harmless(f"{path}.{name}"):
+                self.queue.append((f"{path}.{name}", cell))
+        self.visit_code(code, function.__globals__)
+
+    def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
+        for code in nested_code(outer):
+            self.code[id(code)] = code, namespace
+            names = dict.fromkeys(global_names(code))
+            if not {"globals", "eval", "exec"}.isdisjoint(names):
+                self.add_all_globals(code, namespace)
+            for name in names:
+                self.add_global(namespace, name)
+                module = namespace.get(name)
+                if type(module) is ModuleType and not REFLECTION.isdisjoint(code.co_names):
+                    self.add_all_globals(code, vars(module))
+            for name in code.co_names:
+                self.add_attribute(name)
+            self.queue.extend(("", module) for module in imported_modules(code, namespace))
+
+    def visit_module(self, module: ModuleType) -> None:
+        if origin_of(vars(module)).is_checked:
+            self.modules.append(module)
+            for name in self.attributes:
+                self.add_module_attribute(module, name)
+
+    def add_attribute(self, name: str) -> None:
+        if name not in self.attributes and not name.endswith("__"):
+            self.attributes[name] = None
+            for module in self.modules:
+                self.add_module_attribute(module, name)
+
+    def add_module_attribute(self, module: ModuleType, name: str) -> None:
+        if name in vars(module) or origin_of(vars(module)) is Origin.USER:
+            self.add_global(vars(module), name)
+
+    def add_all_globals(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        """Add every global that `code` could look up or create by reflection."""
+        if origin_of(namespace).is_checked:
+            for name in (*namespace, *code.co_consts):
+                if isinstance(name, str) and name.isidentifier() and not name.endswith("__"):
+                    self.add_global(namespace, name)
+
+    def add_global(self, namespace: dict[str, Any], name: str) -> None:
+        watch = self.namespaces.get(id(namespace))
+        if watch is None:
+            watch = self.namespaces[id(namespace)] = GlobalsWatch(namespace)
+            self.watches.append(watch)
+            # A sentinel may reach a node in a message, without any handler naming it.
+            sentinels = [key for key, value in namespace.items() if type(value) is object]
+            self.variables += [(f"{watch.path}.{key}", namespace[key]) for key in sentinels]
+        if name not in watch.names:
+            value = namespace.get(name, UNSET)
+            if not (self.is_in_handler and callable(value)):  # a stub may be in its place
+                watch.add(name)
+            self.add_variable(f"{watch.path}.{name}", value)
+
+    def add_variable(self, path: str, value: object) -> None:
+        if type(value) in ATOMS or value is UNSET:
+            return
+        self.variables.append((path, value))
+        if callable(value) or not self.is_harmless(path):
+            self.queue.append((path, value))
+
+
+def has_watchable_state(kind: type) -> bool:
+    origins = [module_origin(base.__module__) for base in kind.__mro__]
+    if origins[0] is Origin.CHECKER or Origin.DIAGNOSTIC in origins:
+        return False
+    return top_level(str(kind.__module__)) not in VALUE_MODULES
+
+
+def defaults(function: FunctionType) -> Iterator[tuple[str, object]]:
+    positional = function.__code__.co_varnames[: function.__code__.co_argcount]
+    yield from zip(reversed(positional), reversed(function.__defaults__ or ()), strict=False)
+    yield from (function.__kwdefaults__ or {}).items()
+
+
+def imported_modules(code: CodeType, namespace: dict[str, Any]) -> Iterator[object]:
+    """Yield the modules that `code` imports when it runs, importing them now.
+
+    Their constants must have names before the first state is frozen or thawed. The optional
+    dependencies of a library are left alone, and found if their code runs.
+    """
+    if not DYNAMIC_IMPORT.isdisjoint(code.co_names) and origin_of(namespace) is Origin.USER:
+        names = [name for name in (namespace.get("__name__"), *code.co_consts) if type(name) is str]
+        yield from map(sys.modules.get, names)
+    for name, members, level in imports(code):
+        is_internal = level or top_level(name) == top_level(str(namespace.get("__name__")))
+        if is_internal or (origin_of(namespace) is Origin.USER and module_origin(name).is_checked):
+            with suppress(Exception, SystemExit):  # the handler will raise it again
+                yield __import__(name, namespace, None, members, level)
+                yield None if level else sys.modules.get(name)

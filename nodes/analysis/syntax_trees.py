@@ -1,0 +1,85 @@
+"""Find the syntax trees of compiled functions."""
+
+from __future__ import annotations
+
+import ast
+import linecache
+import sys
+import warnings
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from types import CodeType
+from typing import Any, TypeAlias
+
+from .bytecode import imports
+from .origins import top_level
+
+Definition: TypeAlias = ast.FunctionDef | ast.Lambda
+COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
+
+
+@dataclass(frozen=True, eq=False)
+class Function:
+    code: CodeType
+    namespace: dict[str, Any]
+    tree: Definition
+
+    @property
+    def body(self) -> Sequence[ast.stmt]:
+        return self.tree.body if isinstance(self.tree.body, list) else [ast.Return(self.tree.body)]
+
+    def scope(self) -> dict[str, object]:
+        """Return the values of the globals that the function sees, and of the names it imports."""
+        local = {*self.code.co_varnames, *self.code.co_cellvars, *self.code.co_freevars}
+        scope = {name: value for name, value in self.namespace.items() if name not in local}
+        for node in ast.walk(self.tree) if any(imports(self.code)) else ():
+            if isinstance(node, ast.Import):
+                for alias in node.names:
+                    module = alias.name if alias.asname else top_level(alias.name)
+                    scope[alias.asname or module] = sys.modules.get(module)
+            elif isinstance(node, ast.ImportFrom):
+                members = getattr(sys.modules.get(node.module or ""), "__dict__", {})
+                scope |= {a.asname or a.name: members.get(a.name) for a in node.names}
+        return scope
+
+
+def parse_functions(
+    compiled: Iterable[tuple[CodeType, dict[str, Any]]],
+) -> tuple[list[Function], list[CodeType]]:
+    """Return the functions whose source is available, and the code of the others."""
+    functions, unreadable = [], []
+    files: dict[str, dict[tuple[str, int], list[Definition]]] = {}
+    for code, namespace in compiled:
+        if (file := code.co_filename) not in files:
+            files[file] = definitions("".join(linecache.getlines(file, namespace)))
+        trees = files[file].get((code.co_name, code.co_firstlineno), [])
+        functions += [Function(code, namespace, tree) for tree in trees]
+        is_generated = "__create_fn__" in code.co_qualname  # by dataclasses
+        if not trees and not is_generated and not (files[file] and code.co_name in COMPREHENSIONS):
+            unreadable.append(code)
+    return functions, unreadable
+
+
+@lru_cache(maxsize=32)
+def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
+    """Index the functions of a file by name and first line."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            tree = ast.parse(source)
+    except (SyntaxError, ValueError):
+        return {}
+    index: dict[tuple[str, int], list[Definition]] = {}
+    lambdas = {number for number, text in enumerate(source.split("\n"), 1) if "lambda" in text}
+    queue: list[Any] = [tree]
+    for node in queue:  # the queue grows during the loop
+        is_simple = isinstance(node, ast.expr | ast.Expr | ast.Assign | ast.AnnAssign)
+        if is_simple and lambdas.isdisjoint(range(node.lineno, (node.end_lineno or 0) + 1)):
+            continue
+        queue += ast.iter_child_nodes(node)
+        if isinstance(node, ast.FunctionDef):
+            line = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
+            index.setdefault((node.name, line), []).append(node)
+        elif isinstance(node, ast.Lambda):
+            index.setdefault(("<lambda>", node.lineno), []).append(node)
+    return index

@@ -1,0 +1,279 @@
+"""`Node`: a node written as an ordinary mutable class, and how its handlers are called.
+
+A handler changes `self` and calls methods such as `send`. These record their effect in the
+`Effects` of the current call, which the checker, `run` and unit tests each implement.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextvars import ContextVar
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
+
+from .errors import ModelError
+from .handlers import MAY_BRANCH, QUERIES
+from .outcomes import LATER, HandlerCall, take_bounded
+from .sends import Close, Note, Open, ResetTimer
+from .values.identity import attributes, canonical
+
+T = TypeVar("T")
+DEFAULT_SECONDS = 1
+CONSTRUCTION = ("__init__", "restart")
+NOT_IN_HANDLER = "{}() is for handlers; __init__, timers() and properties cannot use it"
+
+
+class Node:
+    """Base class of a node whose state is its attributes.
+
+        class Voter(Node):
+            durable = ("votes",)
+
+            def __init__(self):
+                self.votes = {}
+
+            def receive(self, sender, term):
+                if self.votes.setdefault(term, sender) == sender:
+                    self.send(sender, {"vote": term})
+
+    `Voter()` only records its arguments: the network calls `__init__`, with `self.name` already
+    set. The handlers are listed in `interface.py`. They return None, or LATER to discard
+    their changes and defer the event.
+    """
+
+    name: str
+    durable: ClassVar[Collection[str]] = ()  # the attributes that survive a crash
+    ignore: ClassVar[Collection[str]] = ()  # attributes, at any depth, that are not compared
+    # While a model is checked, `f(node, *arguments)` replaces the function of this dotted name.
+    stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
+
+    if not TYPE_CHECKING:  # type checkers should compare the arguments with those of __init__
+
+        def __new__(cls, /, *args, **kwargs):
+            return Blueprint(cls, args, kwargs)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return allocate, (type(self),), self.__getstate__()  # `copy` must not call __new__
+
+    def send(self, to: str, message: Any) -> None:
+        """Send a copy of `message`, as it is now."""
+        handler_effects("send").send(to, message)
+
+    def broadcast(self, names: Iterable[str], message: Any) -> None:
+        """Send `message` to each of these nodes except this one."""
+        effects = handler_effects("broadcast")
+        if isinstance(names, set | frozenset) and not effects.observes_send_order:
+            names = sorted(set(names), key=str)
+        for to in names:
+            if to != effects.name:
+                self.send(to, message)
+
+    def set_timer(self, name: str, seconds: float | tuple[float, float] = DEFAULT_SECONDS) -> None:
+        """Start or restart a timer that calls `timeout(name)` once. `seconds` may be (min, max)."""
+        effects = handler_effects("set_timer", CONSTRUCTION)
+        if not isinstance(name, str):
+            effects.refuse(f"a timer's name must be a string, got {name!r}")
+        if not callable(getattr(type(self), "timeout", None)):
+            effects.refuse("sets a timer, but there is no method `timeout`")
+        effects.timers[name] = tuple(seconds) if isinstance(seconds, list) else seconds
+        may_be_listed = hasattr(type(self), "timers") and effects.event not in CONSTRUCTION
+        if (name in effects.running or may_be_listed) and ResetTimer(name) not in effects.sends:
+            effects.sends.append(ResetTimer(name))
+
+    def cancel_timer(self, name: str) -> None:
+        """Stop a timer that `set_timer` started. Does nothing if it is not running."""
+        effects = handler_effects("cancel_timer", CONSTRUCTION)
+        effects.timers.pop(name, None)
+        # A later handler of the same step may set it again, and must not inherit its deadline.
+        if name in effects.running and not hasattr(type(self), "timers"):
+            effects.sends.append(ResetTimer(name))
+
+    def choose(self, options: Iterable[T]) -> T:
+        """Return any one of the options. The checker tries them all."""
+        effects = handler_effects("choose")
+        if effects.event not in MAY_BRANCH:
+            effects.refuse(f"choose() is allowed only in {', '.join(MAY_BRANCH)}")
+        if isinstance(options, set | frozenset):
+            options = sorted(set(options), key=effects.sort_key)
+        items: list[T] = take_bounded(options, "the argument of choose()", "options")
+        if not items:
+            effects.refuse("chooses among no options: return LATER, or test first")
+        return effects.select(items)
+
+    def note(self, to: str, word: Any) -> None:
+        """Call `noted(word)` on node `to` within this step, to update auxiliary state."""
+        effects = handler_effects("note")
+        effects.sends.append(Note(to, effects.pack(word)))
+
+    def open(self, other: str) -> None:
+        """Request a link to `other`. A later step calls `opened` or `open_failed`."""
+        handler_effects("open").sends.append(Open(other))
+
+    def close(self, other: str) -> None:
+        """Request that the link to `other` be closed. A later step calls `link_down`."""
+        handler_effects("close").sends.append(Close(other))
+
+
+class Blueprint:
+    """A node's class and constructor arguments: the value of `Voter(...)`."""
+
+    kind: type[Node]
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+
+    def __init__(self, kind: type[Node], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        vars(self).update(kind=kind, args=args, kwargs=kwargs)
+
+    def __repr__(self) -> str:
+        keywords = (f"{name}={value!r}" for name, value in self.kwargs.items())
+        return f"{self.kind.__name__}({', '.join([*map(repr, self.args), *keywords])})"
+
+    def __setattr__(self, name: str, value: object) -> NoReturn:
+        raise ModelError(f"{self.kind.__name__} is built by the network; pass {name} to __init__")
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(
+            f"a node has no attribute {name!r} until a network builds it; in a unit test, use"
+            " roamcheck.Harness"
+        )
+
+
+class Effects(ABC):
+    """What one call of a handler does, apart from changing its node."""
+
+    observes_send_order = False  # whether the order of sends to different nodes can matter
+
+    def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:
+        self.name, self.event = name, ""
+        self.timers: dict[str, Any] = dict(timers)  # those started with `set_timer`
+        self.running: tuple[str, ...] = ()  # the timers from before this call
+        self.sends: list[Any] = []
+        self.refusal: str | None = None
+
+    @abstractmethod
+    def pack(self, message: Any) -> Any:
+        """Return the message in a form that later changes to it do not affect."""
+
+    @abstractmethod
+    def pick(self, count: int) -> int:
+        """Resolve a nondeterministic choice: return an index below `count`."""
+
+    def select(self, options: Sequence[T]) -> T:
+        """Return the result of `Node.choose`."""
+        return options[self.pick(len(options))]
+
+    def sort_key(self, value: Any) -> Any:
+        """Return a key that orders a set's members in the same way in every process."""
+        return canonical(value)
+
+    def send(self, to: str, message: Any) -> None:
+        if to is None:
+            self.refuse("cannot send to None: a message from Tell has no sender")
+        if not isinstance(to, str):
+            self.refuse(f"send(to, message) needs a node's name first, got {to!r}")
+        self.sends.append((to, self.pack(message)))
+
+    def refuse(self, reason: str) -> NoReturn:
+        """Raise ModelError, and keep the reason in case the handler catches the exception."""
+        self.refusal = self.refusal or reason
+        raise ModelError(reason)
+
+
+CURRENT: ContextVar[Effects | None] = ContextVar("effects", default=None)
+
+
+def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
+    """Return the effects of the running handler. Raises ModelError anywhere else."""
+    effects = CURRENT.get()
+    if effects is None:
+        raise ModelError(NOT_IN_HANDLER.format(method))
+    if effects.event in (*CONSTRUCTION, *QUERIES) and effects.event not in also_allowed:
+        effects.refuse(NOT_IN_HANDLER.format(method))
+    return effects
+
+
+def allocate(kind: type[T]) -> T:
+    """Return an instance on which `__init__` has not run."""
+    return object.__new__(kind)
+
+
+def has_handler(kind: type[Node], event: str) -> bool:
+    """Return whether the class reacts to an event. Every class node can restart."""
+    method = {"timers": "timeout", "act": "actions"}.get(event, event)
+    return event == "restart" or callable(getattr(kind, method, None))
+
+
+def with_effects(effects: Effects, event: str, function: Callable[[], T]) -> T:
+    """Return `function()`, recording in `effects`. A refusal wins over any other result."""
+    effects.event, token = event, CURRENT.set(effects)
+    try:
+        return function()
+    finally:
+        CURRENT.reset(token)
+        if effects.refusal is not None:
+            raise ModelError(effects.refusal) from None
+
+
+def initialize(
+    effects: Effects, node: Node, args: tuple[Any, ...], kwargs: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Run `__init__` on a new node, or restart a crashed one with its durable attributes.
+
+    Returns the initial values that the durable ones replaced.
+    """
+    kind, before = type(node), attributes(node)
+    for name in before.keys() - vars(node).keys():  # __slots__
+        object.__delattr__(node, name)
+    vars(node).clear()
+    vars(node)["name"] = effects.name
+    effects.timers.clear()
+    if kind.__init__ is object.__init__ and (args or kwargs):
+        effects.refuse(f"{kind.__name__}() takes no arguments")
+    with_effects(effects, "__init__", lambda: kind.__init__(node, *args, **kwargs))
+    initial = attributes(node)
+    for name in kind.durable:
+        if name not in initial:
+            effects.refuse(f"durable names {name!r}, which __init__ does not set")
+        if name in before:
+            object.__setattr__(node, name, before[name])
+    return {name: initial[name] for name in kind.durable if name in before}
+
+
+def run_handler(
+    effects: Effects, node: Node, event: str, arguments: Iterable[Any], connection: int = 0
+) -> bool:
+    """Call a handler, and return False if it defers the event. Its exceptions propagate."""
+    arguments = tuple(arguments)
+    call = HandlerCall(effects.name, event, arguments, connection)
+    handler = call.bind(getattr(type(node), event))
+    if event == "timeout":
+        effects.timers.pop(arguments[0], None)
+    effects.running = tuple(effects.timers)
+    result = with_effects(effects, event, lambda: handler(node, *arguments))
+    if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
+        if isinstance(result, CoroutineType):
+            result.close()
+        effects.refuse("is a generator or `async def`: write a plain method, and use self.choose")
+    if result is not None and result is not LATER:
+        effects.refuse("returns a value: change self and call self.send; return None or LATER")
+    return result is None
+
+
+def run_query(effects: Effects, node: Node, query: str) -> list[Any]:
+    """Return the node's packed "actions", or all its "timers" as (name, seconds) pairs."""
+
+    def listed() -> list[Any]:
+        method = getattr(type(node), query, None)
+        result = method(node) if callable(method) else ()
+        if isinstance(result, str) or not isinstance(result, Iterable):
+            effects.refuse(f"must return a list, got {result!r}")
+        items = take_bounded(result, f"{query}()", "items")
+        if query == "actions":
+            return [*map(effects.pack, items)]
+        if not all(isinstance(name, str) for name in items):
+            effects.refuse(f"must return names or {{name: seconds}}, got {items!r}")
+        timers = result if isinstance(result, Mapping) else dict.fromkeys(items, DEFAULT_SECONDS)
+        return sorted({**timers, **effects.timers}.items())
+
+    return with_effects(effects, query, listed)

@@ -1,0 +1,46 @@
+"""The exception hierarchy. Every error that a caller can expect derives from `RoamcheckError`."""
+
+from __future__ import annotations
+
+
+class RoamcheckError(Exception):
+    """Base class of expected errors. The first line of the message says what is wrong."""
+
+
+class UsageError(RoamcheckError, ValueError):
+    """An argument, option or input file is invalid, or does not apply to this model."""
+
+
+class ModelError(RoamcheckError, TypeError):
+    """The model cannot be loaded, or misuses roamcheck's interface."""
+
+
+class EngineSetupError(RoamcheckError):
+    """An engine cannot start, for example because a dependency is missing."""
+
+
+class ReplayMismatch(RoamcheckError):
+    """A trace is not an execution of the model, or no longer violates its property."""
+
+    def __init__(self, message: str, executed: int = 0) -> None:
+        super().__init__(message)
+        self.executed = executed  # the number of steps that did replay
+
+
+class HandlerError(Exception):
+    """Internal: a node's handler raised `error`. The checker turns this into a counterexample."""
+
+    def __init__(self, call: object, error: BaseException) -> None:
+        super().__init__(str(call), error)
+        self.call, self.error = str(call), error
+        self.source = call  # a HandlerCall where known, from which traces take the input
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), self.args  # another process may be unable to load the input
+
+    def __str__(self) -> str:
+        return f"{self.call} raised {type(self.error).__name__}: {self.error}"
+
+
+class RebuildModel(Exception):
+    """Internal: the compiled network needs more steps. `System.with_model` rebuilds and retries."""

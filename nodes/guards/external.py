@@ -1,0 +1,86 @@
+"""Recognize the C functions whose result does not follow from a node's state and input."""
+
+from __future__ import annotations
+
+import datetime
+import io
+from types import FrameType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.analysis.bytecode import argument_count
+from roamcheck.nodes.analysis.reachability import GLOBAL_RANDOM
+
+CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
+# These read the clock unless they are given this many arguments.
+CONVERSIONS = {"localtime": 1, "gmtime": 1, "ctime": 1, "asctime": 1, "strftime": 2}
+SYSTEM_CALLS = (
+    {"urandom", "getrandom", "times", "fork", "system", "posix_spawn", "pipe"}
+    | {"open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"}
+    | {"mkdir", "rmdir", "remove", "unlink", "rename", "replace"}
+)
+FUNCTIONS = {
+    "time": {*CLOCKS, *(f"{clock}_ns" for clock in CLOCKS), "sleep", *CONVERSIONS},
+    "posix": SYSTEM_CALLS,
+    "nt": SYSTEM_CALLS,
+    "io": {"open"},
+    "builtins": {"input"},
+    "thread": {"start_new_thread", "start_joinable_thread"},
+    "socket": {"getaddrinfo", "gethostbyname", "socketpair"},
+    "select": {"select"},
+    "ssl": {"RAND_bytes"},
+    "uuid": {"generate_time_safe"},
+}
+RANDOM_METHODS = {"random", "getrandbits", "seed"}
+DATE_METHODS = {"now", "utcnow", "today"}
+FILE_METHODS = {"read", "readline", "readlines", "readinto"}
+SOCKET_METHODS = {"bind", "connect", "connect_ex", "_accept", "send", "sendall", "sendto"} | {
+    "recv",
+    "recv_into",
+    "recvfrom",
+}
+SUSPECT_NAMES = frozenset[str]().union(
+    *FUNCTIONS.values(), RANDOM_METHODS, DATE_METHODS, FILE_METHODS, SOCKET_METHODS
+)
+
+
+def external_name(function: Any) -> str | None:
+    """Return the name of a C function if it may read a clock, draw randomness or perform I/O."""
+    name, owner = function.__name__, getattr(function, "__self__", None)
+    if isinstance(owner, ModuleType):
+        module = owner.__name__.lstrip("_")
+        prefix = {"posix": "os.", "nt": "os.", "io": "", "builtins": ""}.get(module, f"{module}.")
+        return prefix + name if name in FUNCTIONS.get(module, ()) else None
+    if owner is GLOBAL_RANDOM:
+        return f"random.{name}"
+    if name in DATE_METHODS and isinstance(owner, type) and issubclass(owner, datetime.date):
+        return f"{owner.__name__}.{name}"
+    if name in FILE_METHODS and is_file(owner):
+        return f"file.{name}"
+    if name in SOCKET_METHODS and any(b.__module__ == "_socket" for b in type(owner).__mro__):
+        return f"socket.{name.lstrip('_')}"
+    return None
+
+
+def is_file(stream: object) -> bool:
+    if isinstance(stream, io.TextIOWrapper):
+        return is_file(stream.buffer)
+    if isinstance(stream, io.BufferedReader | io.BufferedRandom):
+        return is_file(stream.raw)
+    return isinstance(stream, io.FileIO)
+
+
+def external_call(frame: FrameType, function: Any) -> str | None:
+    """Like `external_name`, but also considers the arguments with which `frame` calls it."""
+    name = function.__name__
+    if name in CONVERSIONS and argument_count(frame.f_code, frame.f_lasti) >= CONVERSIONS[name]:
+        return None
+    is_unseeded = name == "seed" and is_seeding_from_system(frame)
+    return external_name(function) or ("random.Random" if is_unseeded else None)
+
+
+def is_seeding_from_system(frame: FrameType) -> bool:
+    if frame.f_globals.get("__name__") != "random" or frame.f_locals.get("a") is not None:
+        return False
+    while frame.f_back and frame.f_globals.get("__name__") == "random":
+        frame = frame.f_back
+    return frame.f_globals.get("__name__") != "copy"  # which overwrites the state at once

@@ -1,0 +1,149 @@
+"""Locate code that may hide behaviour from the checker, so that a verdict can say so."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import os
+from collections.abc import Container, Iterable, Iterator, Mapping
+from dis import get_instructions
+from functools import partial
+from types import BuiltinFunctionType, CodeType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.analysis.reachability import CachedFunction
+from roamcheck.nodes.analysis.set_flow import SetFlow
+from roamcheck.nodes.analysis.syntax_trees import Function, parse_functions
+
+from .external import CONVERSIONS, external_name
+from .shared_state import SharedState
+
+MAX_PLACES = 3
+ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
+OWN_SET = ONE_ORDER + "use sorted() or self.choose()"
+LIBRARY_SET = ONE_ORDER + "repeat the check with another PYTHONHASHSEED"
+CACHE = (
+    "changes to the results of functools.cache at {} are not detected; if there are none, list"
+    " the function in harmless"
+)
+ENVIRON = "os.environ is used at {}; state kept there is not detected"
+INDIRECT = "a clock, randomness or I/O at {} may be called from C, which is not detected"
+NO_SOURCE = "the source of {} is not available, so uses of {} were not inspected"
+RISKY_NAMES = {"set", "frozenset", "environ", "getenv", "putenv", "time", "random", "datetime"}
+
+
+def find_holes(
+    shared: SharedState, executed: Container[int], stubbed: Container[str]
+) -> Iterator[str]:
+    """Yield one warning for each known hole that the nodes' code may fall into.
+
+    Covers all the user's code that the nodes can reach, and the library code that has run.
+    """
+    relevant = [
+        (code, namespace)
+        for key, (code, namespace) in shared.scan.code.items()
+        if key in executed or (origin_of(namespace) is Origin.USER and not is_for_display(code))
+    ]
+    functions, unreadable = parse_functions(relevant)
+    places: dict[str, list[str]] = {
+        OWN_SET: [],
+        LIBRARY_SET: [],
+        CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
+        ENVIRON: [],
+        INDIRECT: [],
+    }
+    for function, line in SetFlow(functions, shared.scan.variables).ordered_uses():
+        warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
+        places[warning].append(location(function.code, line))
+    attributes = {path.rpartition(".")[2]: value for path, value in shared.scan.variables}
+    for function in functions:
+        for warning, line in external_uses(function, attributes, stubbed):
+            places[warning].append(location(function.code, line))
+    if shared.is_harmless("os.environ"):
+        del places[ENVIRON]
+    yield from (text.format(format_places(where)) for text, where in places.items() if where)
+    if risks := {code: names for code in unreadable if (names := risky_names(code))}:
+        names = set().union(*risks.values())
+        yield NO_SOURCE.format(
+            format_places(c.co_qualname for c in risks), ", ".join(sorted(names))
+        )
+
+
+def is_for_display(code: CodeType) -> bool:
+    return not {"__repr__", "__str__"}.isdisjoint(code.co_qualname.split("."))
+
+
+def format_places(places: Iterable[str]) -> str:
+    distinct = [*dict.fromkeys(places)]
+    rest = len(distinct) - MAX_PLACES
+    return ", ".join(distinct[:MAX_PLACES]) + (f" and {rest} more" if rest > 0 else "")
+
+
+def risky_names(code: CodeType) -> set[str]:
+    builds_set = any(step.opname == "BUILD_SET" for step in get_instructions(code))
+    names = RISKY_NAMES.intersection(code.co_names) | ({"set"} if builds_set else set())
+    return names - {"set", "frozenset"} if code.co_name == "__init__" else names
+
+
+def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]:
+    aliases = {id(v) for path, v in shared.scan.variables if path.rpartition(".")[2] in used_names}
+    cached: list[Any] = [v for v in shared.scan.visited.values() if type(v) is CachedFunction]
+    for value in cached:
+        function = inspect.unwrap(value)
+        if not inspect.isfunction(function) or not origin_of(function.__globals__).is_checked:
+            continue
+        is_used = id(value) in aliases or function.__name__ in used_names
+        if is_used and not shared.is_harmless(f"{function.__module__}.{function.__qualname__}"):
+            yield location(function.__code__, None)
+
+
+def external_uses(
+    function: Function, attributes: Mapping[str, object], stubbed: Container[str]
+) -> Iterator[tuple[str, int]]:
+    """Yield the warning and line of each use of the outside world that the hook cannot see."""
+    nodes = [node for statement in function.body for node in ast.walk(statement)]
+    called = {node.func for node in nodes if isinstance(node, ast.Call)}
+    assigned = {node.value for node in nodes if isinstance(node, ast.Assign)}
+    scope = function.scope()
+    for node in nodes:
+        if not isinstance(node, ast.Name | ast.Attribute):
+            continue
+        value = resolve(node, scope, attributes)
+        if is_external(value) and external_name(value) in stubbed:
+            continue
+        if any(value is other for other in (os.environ, os.getenv, os.putenv)):
+            yield ENVIRON, node.lineno
+        elif is_hidden_call(value) or (is_external(value) and node not in called | assigned):
+            yield INDIRECT, node.lineno
+
+
+def resolve(
+    node: ast.expr, scope: Mapping[str, object], attributes: Mapping[str, object]
+) -> object:
+    """Return the object that a dotted name probably refers to, without running any code."""
+    if isinstance(node, ast.Name):
+        return scope.get(node.id)
+    if not isinstance(node, ast.Attribute):
+        return None
+    owner = resolve(node.value, scope, attributes)
+    if issubclass(type(owner), ModuleType):
+        return vars(owner).get(node.attr)
+    if type(owner) is type and owner.__module__ == "datetime":
+        return getattr(owner, node.attr, None)
+    value = attributes.get(node.attr)
+    return value if type(value) is partial else None
+
+
+def is_external(value: object) -> bool:
+    if type(value) is not BuiltinFunctionType:
+        return False
+    return value.__name__ not in CONVERSIONS and external_name(value) is not None
+
+
+def is_hidden_call(value: Any) -> bool:
+    """Return whether calling `value` reaches a clock or randomness without a profile event."""
+    if type(value) is partial:
+        return is_external(value.func) or is_hidden_call(value.func)
+    owner = getattr(value, "__self__", None) if inspect.isroutine(value) else None
+    return type(owner).__module__ == "numpy.random.mtrand"

@@ -1,0 +1,160 @@
+"""Refuse handlers that depend on more than their node and input.
+
+Reactions are memoized, so such a handler could make a verdict wrong. A profile hook catches calls
+to clocks, randomness and I/O; `SharedState` catches changes outside the node.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from types import CodeType, FrameType
+from typing import Any, TypeVar
+
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.references import References
+
+from .external import SUSPECT_NAMES, external_call
+from .holes import find_holes
+from .shared_state import SharedState
+from .watches import Watch
+
+T = TypeVar("T")
+IMPORT_CODE = vars(sys.modules["_frozen_importlib"])["_find_and_load"].__code__
+
+
+class Guards:
+    """The guards of one network. `roots` are its constructor arguments and property functions."""
+
+    def __init__(
+        self,
+        kinds: Iterable[type],
+        harmless: Iterable[str],
+        references: References,
+        roots: Iterable[object] = (),
+    ) -> None:
+        self.kinds = [*kinds]
+        self.refusal: str | None = None  # kept, because a retried step may undo its change
+        self.shared = SharedState(self.kinds, harmless, references, roots)
+        self.executed: dict[int, CodeType] = {}
+        self.is_hooked = False
+
+    def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
+        """Return `function()`. Calls `refuse(reason)` if it uses a clock, randomness or I/O."""
+        previous: Any = sys.getprofile()
+        was_hooked, was_collecting = self.is_hooked, gc.isenabled()
+        try:
+            gc.disable()  # the finalizers of unrelated objects must not run under the hook
+            self.is_hooked = True
+            sys.setprofile(self.make_hook(refuse))
+            return function()
+        finally:
+            sys.setprofile(None)
+            self.is_hooked = was_hooked
+            if was_collecting:
+                gc.enable()
+            if hasattr(previous, "enable") and not callable(previous):
+                previous.enable()  # cProfile installs a C function, which setprofile cannot restore
+            elif callable(previous):
+                sys.setprofile(previous)
+
+    def paused(self, function: Callable[..., T], *args: object) -> T:
+        """Return `function(*args)`, evaluated without the hook."""
+        if not self.is_hooked:
+            return function(*args)
+        hook = sys.getprofile()
+        sys.setprofile(None)
+        try:
+            return function(*args)
+        finally:
+            sys.setprofile(hook)
+
+    def make_hook(self, refuse: Callable[[str], object]) -> Callable[[FrameType, str, Any], None]:
+        executed = self.executed
+
+        def hook(frame: FrameType, event: str, function: Any) -> None:
+            if event == "call":
+                if id(frame.f_code) not in executed:
+                    self.enter(frame)
+            elif event == "c_call" and function.__name__ in SUSPECT_NAMES:
+                name = external_call(frame, function)
+                if name and (reason := describe_call(frame, name)):
+                    refuse(reason)
+
+        return hook
+
+    def enter(self, frame: FrameType) -> None:
+        """Handle the first call of a function, or any call that imports or logs."""
+        code, origin = frame.f_code, origin_of(frame.f_globals)
+        if code is IMPORT_CODE:  # an import may add to registries, once
+            if (name := frame.f_locals["name"]) in sys.modules:
+                skip_frame(frame, lambda: None)
+            else:
+                unchanged = self.shared.unchanged()
+                skip_frame(frame, lambda: self.shared.add_imported(name, unchanged))
+        elif origin is Origin.DIAGNOSTIC:
+            skip_frame(frame, lambda: None)
+        else:
+            self.executed[id(code)] = code
+            if origin.is_checked:
+                self.shared.add_running(code, frame.f_globals)
+
+    def after_call(self, where: object) -> None:
+        """Raise ModelError if shared state has changed. Large state is compared periodically."""
+        self.require_unchanged(self.shared.frequent, where)
+        if self.shared.is_full_comparison_due():
+            self.require_unchanged(self.shared.scan.watches, where, " or an earlier handler")
+
+    def verify(self) -> None:
+        """Compare all shared state, and raise ModelError if it has changed."""
+        self.require_unchanged(self.shared.scan.watches, "a handler or property")
+
+    def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
+        if self.refusal is None and (change := self.shared.first_change(watches)):
+            self.refusal = (
+                f"{where}{others} changes state outside the node: {change}; keep it in self, or"
+                " list a cache in harmless"
+            )
+        if self.refusal is not None:
+            raise ModelError(self.refusal)
+
+    def rebase(self) -> None:
+        """Accept the changes that the caller has made since the last check."""
+        self.shared.accept_changes(self.shared.scan.watches)
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a line for each kind of code that the guards cannot see through."""
+        stubs = [set(getattr(kind, "stubs", ())) for kind in self.kinds]
+        return find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
+
+
+def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:
+    """Suspend the current hook until `skipped` returns, yields or raises; then call `finish`."""
+    hook = sys.getprofile()
+
+    def wait(frame: FrameType, event: str, _: object) -> None:
+        if frame is skipped and event == "return":
+            finish()
+            sys.setprofile(hook)
+
+    sys.setprofile(wait)
+
+
+def describe_call(frame: FrameType, name: str) -> str | None:
+    """Return the refusal for an external call, or None if the checker itself has made it."""
+    while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
+        name = f"{frame.f_globals['__name__']}.{frame.f_code.co_name}" if is_public(frame) else name
+        frame = frame.f_back
+    if not origin_of(frame.f_globals).is_checked:
+        return None
+    place = location(frame.f_code, frame.f_lineno)
+    return f"calls {name}() at {place}: use self.choose, a timer, or stubs"
+
+
+def is_public(frame: FrameType) -> bool:
+    """Return whether the frame runs a function that its module exports, and a stub can replace."""
+    name = frame.f_code.co_name
+    is_source = frame.f_globals["__name__"] in ("random", "secrets", "uuid")
+    return is_source and name in frame.f_globals and not name.startswith("_") and name != "seed"

@@ -1,0 +1,151 @@
+"""Detect changes to state outside the nodes: globals, class attributes, defaults and closures."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from types import CellType, CodeType, FunctionType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.reachability import Scan
+from roamcheck.nodes.values.references import References
+
+from .watches import Watch
+
+COST_PER_CALL = 2_000  # in the unit of `Watch.cost`
+
+
+class SharedState:
+    """The objects that handlers can reach without going through their node."""
+
+    def __init__(
+        self,
+        kinds: Iterable[type],
+        harmless: Iterable[str],
+        references: References,
+        roots: Iterable[object],
+    ) -> None:
+        self.harmless, self.references = tuple(harmless), references
+        self.scan = Scan(self.is_harmless)
+        self.registered = self.calls = 0
+        for kind in kinds:
+            self.scan.add("", kind)
+        self.add_roots(roots)
+        self.update()
+
+    def add_roots(self, roots: Iterable[object]) -> None:
+        """Watch the arguments and messages, and register those that are module-level objects.
+
+        A bare callable is a property. It may keep state of its own, so it only supplies names.
+        """
+        properties, known = Scan(self.is_harmless), set(self.scan.visited)
+        for root in roots:
+            (properties if callable(root) else self.scan).add("argument", root)
+        passed = self.scan.visited.keys() - known
+        spaces = {id(space): space for _, space in self.scan.code.values()}.values()
+        named = [(f"{s.get('__name__')}.{key}", value) for s in spaces for key, value in s.items()]
+        self.scan.variables += [
+            (path, value)
+            for path, value in (*named, *properties.variables)
+            if id(value) in passed and type(value).__eq__ is object.__eq__
+        ]
+
+    def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        """Watch what `code` names, if the scan has missed it. Call this before the code runs."""
+        if id(code) not in self.scan.code:
+            self.scan.add_running(code, namespace)
+            self.update()
+
+    def add_imported(self, name: str, unchanged: Iterable[Watch]) -> None:
+        """Watch a module that a handler has imported, and accept what the import has changed."""
+        if name in sys.modules:
+            self.scan.add("", sys.modules[name])
+            self.accept_changes(unchanged)
+
+    def update(self) -> None:
+        for path, value in self.scan.variables[self.registered :]:
+            if not issubclass(type(value), type | ModuleType):
+                # What a cache holds differs from one check to the next, so it gets no names.
+                self.references.add_constant(path, value, with_parts=not self.is_harmless(path))
+        self.registered = len(self.scan.variables)
+        self.schedule()
+
+    def schedule(self) -> None:
+        """Choose the watches to compare after every call, and the interval for all the others."""
+        spaces = self.scan.namespaces.values()
+        own = tuple(f"{s.path}." for s in spaces if origin_of(s.target) is Origin.USER)
+
+        def priority(watch: Watch) -> tuple[bool, bool, int]:
+            return not f"{watch.path}.".startswith(own), callable(watch.target), watch.cost()
+
+        self.frequent: list[Watch] = []
+        budget, deferred = COST_PER_CALL, 0
+        for watch in sorted(self.scan.watches, key=priority):
+            if watch.cost() <= budget and not is_boilerplate(watch):
+                budget -= watch.cost()
+                self.frequent.append(watch)
+            else:
+                deferred += watch.cost()
+        self.interval = 8 + 4 * deferred // COST_PER_CALL if deferred else 0
+
+    def is_full_comparison_due(self) -> bool:
+        """Count a call, and return whether the watches outside `frequent` have their turn."""
+        self.calls += 1
+        return bool(self.interval) and (self.calls in (4, 16, 64) or not self.calls % self.interval)
+
+    def first_change(self, watches: Sequence[Watch]) -> str | None:
+        """Describe the first change that is not declared harmless, if any."""
+        for watch in [watch for watch in watches if not watch.is_untouched()]:
+            for path, change in watch.changes():
+                if self.is_harmless(path) and path != watch.path:
+                    continue
+                if not self.is_harmless(path) and not self.is_in_harmless_object(watch.target):
+                    return f"{path} {change}"
+                self.scan.watches.remove(watch)
+                self.schedule()
+                break
+            watch.record()
+        return None
+
+    def is_harmless(self, path: str) -> bool:
+        """Return whether `harmless` names the variable or its owner, with or without the module."""
+        dotted = f".{path.replace('[', '.[')}."
+        return any(f".{name.replace('[', '.[')}." in dotted for name in self.harmless)
+
+    def is_in_harmless_object(self, target: object) -> bool:
+        """Return whether `target` is harmless under another name than the one that was scanned."""
+        parts = Scan(lambda _: False, follows_code=False)
+        for value in self.harmless_objects():
+            parts.add("", value)
+        return any(watch.target is target for watch in parts.watches)
+
+    def harmless_objects(self) -> Iterator[object]:
+        yield from (value for path, value in self.scan.variables if self.is_harmless(path))
+        for path in self.harmless:
+            module, _, name = path.rpartition(".")
+            yield getattr(sys.modules.get(module), name, None)
+            members = getattr(sys.modules.get(path), "__dict__", {})
+            yield from (value for key, value in members.items() if not key.endswith("__"))
+
+    def unchanged(self) -> list[Watch]:
+        return [w for w in self.scan.watches if w.is_untouched() or not any(w.changes())]
+
+    def accept_changes(self, watches: Iterable[Watch]) -> None:
+        """Record the current contents, and watch the objects that have been added."""
+        for watch in [watch for watch in watches if not watch.is_untouched()]:
+            watch.record()
+            for path, member in watch.members():
+                if not self.is_harmless(path):
+                    self.scan.add(path, member)
+        self.update()
+
+
+def is_boilerplate(watch: Watch) -> bool:
+    """Return whether a watch covers a part of a definition that programs hardly ever assign to."""
+    target = watch.target
+    if type(target) is CellType:
+        return callable(watch.recorded[0])
+    if type(target) is FunctionType:
+        return vars(target).keys() <= {"__wrapped__"}
+    return False

@@ -1,0 +1,255 @@
+"""Detect that one object has changed, by comparing it with a shallow copy.
+
+Members are compared by identity first, which runs no user code and no Python loop.
+"""
+
+from __future__ import annotations
+
+import gc
+import itertools
+import reprlib
+import warnings
+import zlib
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from contextvars import ContextVar
+from functools import cached_property, lru_cache, partial
+from operator import is_
+from types import CellType, GeneratorType, MappingProxyType, MemberDescriptorType, ModuleType
+from typing import Any, TypeAlias
+
+from roamcheck.nodes.values.class_layout import is_native
+
+ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
+UNSET = object()
+# For C objects that cannot be pickled, a method that reveals a change; by module.
+PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
+    ("_hashlib", "_blake2", "_sha3"), "hexdigest"
+)
+INTERPRETER_CACHES = frozenset(
+    {"__slotnames__", "__annotations__", "__warningregistry__", "__builtins__", "_abc_impl"}
+    | {"_value2member_map_", "_inverted_", "__annotations_cache__"}
+)
+
+Change: TypeAlias = tuple[str, str]  # a path, and "old → new"
+
+
+def is_same(old: Any, new: Any) -> bool:
+    if old is new or type(old) is not type(new):
+        return old is new
+    if type(old) is tuple:
+        return len(old) == len(new) and all(map(is_same, old, new))
+    return type(old) in ATOMS and bool(old == new)
+
+
+def format_change(*values: object) -> str:
+    old, new = ("(unset)" if value is UNSET else reprlib.repr(value) for value in values)
+    return "is replaced or modified" if old == new else f"{old} → {new}"
+
+
+class Watch:
+    """Compares `read(target)` with its recorded value. `show` makes that value printable."""
+
+    def __init__(
+        self,
+        path: str,
+        target: Any,
+        read: Callable[[Any], Iterable[Any]],
+        show: Callable[[Any], object],
+    ) -> None:
+        self.path, self.target, self.read, self.show = path, target, read, show
+        self.record()
+
+    def record(self) -> None:
+        self.recorded = tuple(self.read(self.target))
+
+    def cost(self) -> int:
+        """Estimate the time of one comparison, in members compared."""
+        if self.read is read_buffer:
+            return 30 + memoryview(self.target).nbytes // 20
+        return (500 if self.read is read_opaque else 30) + len(self.recorded)
+
+    def is_untouched(self) -> bool:
+        current = tuple(self.read(self.target))
+        return len(current) == len(self.recorded) and all(map(is_, current, self.recorded))
+
+    def changes(self) -> Iterator[Change]:
+        current = tuple(self.read(self.target))
+        if not is_same(self.recorded, current):
+            yield self.path, format_change(self.show(self.recorded), self.show(current))
+
+    def members(self) -> Iterator[tuple[str, object]]:
+        """Yield the recorded members that may have state of their own, with their paths."""
+        if self.read is read_opaque or ATOMS.issuperset(map(type, self.recorded)):
+            return
+        half = len(self.recorded) // 2
+        for index, member in enumerate(self.recorded):
+            if type(member) in ATOMS:
+                continue
+            if self.read is read_dict and index >= half:
+                yield f"{self.path}[{reprlib.repr(self.recorded[index - half])}]", member
+            else:
+                yield f"{self.path}[{index}]" if self.show is list else self.path, member
+
+
+class AttributeWatch(Watch):
+    """Watches the attributes of an object, class or module, and names the one that changed."""
+
+    def __init__(self, path: str, target: Any, read: Callable[[Any], Mapping[str, Any]]) -> None:
+        self.attributes = partial(read, target)
+        super().__init__(path, target, lambda owner: read_dict(read(owner)), as_dict)
+
+    def is_untouched(self) -> bool:
+        attributes = self.attributes()
+        if 2 * len(attributes) != len(self.recorded):
+            return False
+        return all(map(is_, [*attributes, *attributes.values()], self.recorded))
+
+    def is_relevant(self, name: str, old: object, new: object) -> bool:
+        is_cached = isinstance(getattr(type(self.target), name, None), cached_property)
+        return not (is_cached and old is UNSET)
+
+    def changes(self) -> Iterator[Change]:
+        before, after = as_dict(self.recorded), dict(self.attributes())
+        for name in before | after:
+            old, new = before.get(name, UNSET), after.get(name, UNSET)
+            if name in INTERPRETER_CACHES or is_same(old, new):
+                continue
+            is_lazy_import = isinstance(new, ModuleType) and (old is None or old is UNSET)
+            if not is_lazy_import and self.is_relevant(str(name), old, new):
+                yield f"{self.path}.{name}", format_change(old, new)
+
+    def members(self) -> Iterator[tuple[str, object]]:
+        for name, value in as_dict(self.recorded).items():
+            if name not in INTERPRETER_CACHES:
+                yield f"{self.path}.{name}", value
+
+
+class GlobalsWatch(AttributeWatch):
+    """Watches only those globals of a module that the checked code names."""
+
+    def __init__(self, namespace: dict[str, Any]) -> None:
+        self.names: dict[str, None] = {}
+        super().__init__(str(namespace.get("__name__")), namespace, self.select)
+
+    def select(self, namespace: dict[str, Any]) -> dict[str, Any]:
+        return {name: namespace.get(name, UNSET) for name in self.names}
+
+    def add(self, name: str) -> None:
+        half, value = len(self.names), self.target.get(name, UNSET)
+        self.recorded = (*self.recorded[:half], name, *self.recorded[half:], value)
+        self.names[name] = None
+
+    def is_untouched(self) -> bool:
+        current = map(self.target.get, self.names, itertools.repeat(UNSET))
+        return all(map(is_, current, self.recorded[len(self.names) :]))
+
+    def is_relevant(self, name: str, old: object, new: object) -> bool:
+        # `global Codec; from codec import Codec`, or a module's __getattr__, imports lazily.
+        is_unbound = old is UNSET or old is None
+        return not (is_unbound and callable(new) and getattr(new, "__name__", None) == name)
+
+
+def read_dict(mapping: Mapping[Any, Any]) -> tuple[Any, ...]:
+    if type(mapping) is dict or type(mapping) is MappingProxyType:
+        return (*mapping, *mapping.values())
+    base: Any = native_base(type(mapping))
+    return (*base.keys(mapping), *base.values(mapping))
+
+
+def as_dict(flat: tuple[Any, ...]) -> dict[Any, Any]:
+    return dict(zip(flat, flat[len(flat) // 2 :], strict=False))
+
+
+@lru_cache(maxsize=256)
+def native_base(kind: type) -> type:
+    return next(base for base in kind.__mro__ if is_native(base))
+
+
+def read_cell(cell: CellType) -> tuple[object]:
+    try:
+        return (cell.cell_contents,)
+    except ValueError:
+        return (UNSET,)
+
+
+def read_slots(slots: list[MemberDescriptorType], owner: object) -> dict[str, Any]:
+    values = {}
+    for slot in slots:
+        with suppress(AttributeError):
+            values[slot.__name__] = slot.__get__(owner)
+    return values
+
+
+def read_buffer(value: Any) -> tuple[int]:
+    with memoryview(value) as view:
+        return (zlib.crc32(view if view.c_contiguous else view.tobytes()),)
+
+
+def read_generator(generator: Any) -> tuple[object, ...]:
+    frame = generator.gi_frame
+    parts = [part for part in gc.get_referents(generator) if part is not frame]
+    return (frame and frame.f_lasti, *parts)
+
+
+def read_opaque(value: Any) -> tuple[object, ...]:
+    """Return the state of an object written in C, as far as the pickle protocol reveals it."""
+    with warnings.catch_warnings(action="ignore"), suppress(Exception):
+        if probe := PROBES.get(type(value).__module__):
+            return (getattr(value, probe)(),)
+        return tuple(flatten(value.__reduce_ex__(2)[1:3], 5))
+    return ()
+
+
+def flatten(value: Any, depth: int) -> Iterator[object]:
+    if type(value) in ATOMS:
+        yield value
+    elif depth and type(value) in (tuple, list, dict):
+        for member in read_dict(value) if type(value) is dict else value:
+            yield from flatten(member, depth - 1)
+    elif depth:
+        with suppress(Exception):
+            yield from flatten(value.__reduce_ex__(2)[1:3], depth - 1)
+
+
+def first(values: tuple[object, ...]) -> object:
+    return values[0]
+
+
+def hidden(_: object) -> None:
+    """Show nothing of a state that would mean nothing to the user."""
+
+
+def watches_for(path: str, value: Any) -> Iterator[Watch]:
+    """Yield the watches that together cover the direct contents of a data object."""
+    kind: type = type(value)
+    if (base := native_base(kind)) is not object:
+        yield native_watch(path, value, base)
+    if kind.__dictoffset__ or base.__name__ == "_local":  # threading.local
+        yield AttributeWatch(path, value, vars)
+    slotted = [vars(owner) for owner in kind.__mro__ if "__slots__" in vars(owner)]
+    slots = [s for owner in slotted for s in owner.values() if type(s) is MemberDescriptorType]
+    if slots:
+        yield AttributeWatch(path, value, partial(read_slots, slots))
+
+
+def native_watch(path: str, value: Any, base: Any) -> Watch:
+    if issubclass(base, dict | MappingProxyType):
+        return Watch(path, value, read_dict, as_dict)
+    if issubclass(base, list | tuple | deque | set | frozenset):
+        return Watch(path, value, base.__iter__, set if base in (set, frozenset) else list)
+    if base is CellType:
+        return Watch(path, value, read_cell, first)
+    if base is ContextVar:
+        return Watch(path, value, lambda variable: (variable.get(UNSET),), first)
+    if base is itertools.count:
+        return Watch(path, value, lambda counter: (repr(counter),), first)
+    if base is GeneratorType:
+        return Watch(path, value, read_generator, hidden)
+    if base in ATOMS:
+        return Watch(path, value, lambda _: (), hidden)
+    try:
+        return Watch(path, value, read_buffer, hidden)
+    except (TypeError, ValueError):
+        return Watch(path, value, read_opaque, hidden)

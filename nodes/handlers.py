@@ -1,0 +1,181 @@
+"""Call a node's handler and verify that it is a pure function.
+
+The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and repeated to
+detect nondeterminism, unless its code rules that out (`determinism.py`). If its input contains
+sets, it is repeated under their iteration orders (`set_order.py`), and different results become
+alternative outcomes.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from inspect import signature
+from typing import Any, Final
+
+from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
+from .guards.mutation import MutationGuard
+from .outcomes import HandlerCall, Outcome, format_outcomes, parse_outcomes
+from .sends import FIFO, SendOrder
+from .values.identity import SET, identity, is_copy, node_identity, referents
+from .values.set_order import MAX_ORDERS, SetView, convert_sets, node_view, order_error, try_orders
+
+PARAMETERS: Final = {  # of each handler, after self
+    "start": "",
+    "receive": "sender, message",
+    "timers": "",
+    "timeout": "name",
+    "link_up": "other",
+    "opened": "other, instead_of",
+    "open_failed": "other",
+    "link_down": "other",
+    "returned": "other, message",
+    "restart": "",
+    "noted": "word",
+    "sent": "sender, to, message",
+    "arrived": "sender, to, message",
+}
+METHODS: Final = tuple(PARAMETERS)
+ACTION_PARAMETERS: Final = {"actions": "", "act": "action"}  # handlers only as a pair
+QUERIES: Final = ("timers", "actions")  # these only read the node
+REQUIRED_HANDLERS: Final = ("receive", "timeout", "noted")  # must exist if their event occurs
+MAY_DEFER: Final = ("receive", "timeout", "act")  # only these may return LATER
+MAY_BRANCH: Final = ("start", "receive", "timeout", "act")  # these may have several outcomes
+
+
+def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
+    """Return a handler's outcomes under every order of the sets in its node and arguments.
+
+    Raises HandlerError if it raises, and ModelError if it is not a pure function.
+    """
+    arguments, handler = where.arguments, where.bind(getattr(node, where.event))
+    guard = MutationGuard(node, arguments)
+    has_sets, known_objects = SET in guard.encoding, len(referents)
+    try:
+        outcomes = call_handler(where, handler, arguments, node)
+    except HandlerError:
+        guard.verify(where)
+        if has_sets:  # raise the same exception under every hash seed
+            try_orders(call_on_views(where, node))
+        raise
+    if guard.is_needed:
+        guard.verify(where)
+    should_repeat = guard.shared.should_repeat() or has_new_objects(outcomes, known_objects)
+    if has_sets:
+        outcomes = outcomes_in_any_order(where, node, order, outcomes, should_repeat)
+    elif should_repeat:
+        require_repeatable(where, outcomes, call_handler(where, handler, arguments, node))
+    if guard.is_needed:
+        guard.verify(where)
+    return outcomes
+
+
+def has_new_objects(outcomes: list[Outcome], known: int) -> bool:
+    """Return whether the outcomes hold a new object that compares by address, such as a lambda."""
+    for node, sends in outcomes:
+        node_identity(node)
+        for send in sends:
+            identity(send[1] if type(send) is tuple else send)
+    return len(referents) != known
+
+
+def outcome_key(outcome: Outcome) -> str:
+    return node_identity(outcome[0]) + identity(outcome[1])
+
+
+def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Outcome]) -> None:
+    """Raise ModelError unless two calls of the same handler had the same outcomes."""
+    if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
+        return
+    if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
+        raise ModelError(
+            f"{where} returns a different object on each call, in {format_outcomes(first)};"
+            " define functions and sentinels outside the handler, and use frozen dataclasses"
+            " with eq=True for data"
+        )
+    raise ModelError(
+        f"{where} is not deterministic: it returned {format_outcomes(first)}, then"
+        f" {format_outcomes(second)}; use only self and the arguments, and yield alternatives"
+    )
+
+
+def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
+    """Return the call with copies of its node and arguments whose set order can be chosen."""
+    view = node_view(node)
+    arguments = tuple([convert_sets(argument, SetView) for argument in where.arguments])
+    return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
+
+
+def outcomes_in_any_order(
+    where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome], should_compare: bool
+) -> list[Outcome]:
+    """Merge the outcomes of all set orders. `native` are those of the interpreter's own order."""
+
+    def keyed(outcomes: list[Outcome], is_strict: bool) -> dict[str, Outcome]:
+        return {
+            outcome_key((after, order.normalize(sends, is_strict))): (after, sends)
+            for after, sends in outcomes
+        }
+
+    def agree(results: list[list[Outcome]], is_strict: bool) -> bool:
+        return len({frozenset(keyed(outcomes, is_strict)) for outcomes in results}) == 1
+
+    def is_broadcast(results: list[list[Outcome]]) -> bool:
+        are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
+        return are_reordered and agree(results, where.event in MAY_BRANCH)
+
+    results, is_complete = try_orders(call_on_views(where, node), is_broadcast)
+    if len(results) == 1:
+        if should_compare:
+            require_repeatable(where, native, results[0])
+        return native
+    can_branch = where.event in MAY_BRANCH and is_complete
+    if not can_branch and not agree([*results, native], False):
+        if is_complete:
+            raise order_error(where, "but only start, receive and timeout may have alternatives")
+        raise order_error(where, f"which has more than {MAX_ORDERS} orders")
+    if any(results) and not all(results):
+        raise order_error(where, "which decides whether it returns LATER")
+    merged = [*results[0]]
+    if can_branch:
+        known = keyed(merged, True)
+        for outcomes in results[1:]:
+            new = {key: each for key, each in keyed(outcomes, True).items() if key not in known}
+            known |= new
+            merged += new.values()
+        if not keyed(native, False).keys() <= keyed(merged, False).keys():
+            require_repeatable(where, native, merged)
+    return [
+        (convert_sets(after, frozenset, type(after) is type(node)), convert_sets(sends, frozenset))
+        for after, sends in merged
+    ]
+
+
+def call_handler(
+    where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], node: Any
+) -> list[Outcome]:
+    """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
+    try:
+        return parse_outcomes(handler(*arguments), node, where)
+    except (Exception, SystemExit) as error:
+        raise handler_error(where, handler, arguments, error) from error
+
+
+def handler_error(
+    where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], error: BaseException
+) -> BaseException:
+    """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
+    name = str(where).partition("(")[0].rpartition(".")[2]
+    is_bounce_loop = isinstance(error, RecursionError) and name == "returned"
+    if (
+        isinstance(error, RoamcheckError | MemoryError | HandlerError | RebuildModel)
+        or is_bounce_loop
+    ):
+        return error
+    try:
+        signature(handler).bind(*arguments)
+    except TypeError:
+        expected = ", ".join(
+            filter(None, ("self", (PARAMETERS | ACTION_PARAMETERS).get(name, "...")))
+        )
+        return ModelError(f"{where}: wrong signature; expected def {name}({expected})")
+    return HandlerError(where, error)

@@ -1,0 +1,274 @@
+"""The node interface, shared by the checker, the simulator and the server.
+
+A node is a subclass of `Node` (`class_node.py`), or an immutable value with pure event handlers.
+All handlers are optional:
+
+    @dataclass(frozen=True)
+    class Broker:
+        clients: tuple[str, ...] = ()
+
+        def link_up(self, client):
+            return replace(self, clients=(*self.clients, client))
+
+        def receive(self, sender, event):
+            return self, [(client, event) for client in self.clients]
+
+    start()                       called initially and after a restart
+    receive(sender, message)      a message arrived; `sender` is None if it came from Tell
+    timers()                      return the active timers as {name: seconds or (min, max)}
+    timeout(name)                 a timer fired; it restarts if `timers` still lists it
+    actions()                     return what the application may do now; it need not do anything
+    act(action)                   the application does one of those things
+    link_up(other)                `other` opened a link to this node
+    opened(other, instead_of)     this node opened a link; `instead_of` is its old peer or None
+    open_failed(other)            Open(other) failed, because `other` is down or partitioned off
+    link_down(other)              the link went down; further sends over it are returned
+    returned(other, message)      a message to `other` was not delivered
+    restart()                     return the node after a crash; by default, the initial node
+    noted(word)                   update auxiliary state with the payload of a Note
+    sent(sender, to, message)     monitors only: observe every send; monitors cannot send
+    arrived(sender, to, message)  monitors only: observe every delivery
+
+A pure handler returns the next node, or (node, sends). None consumes the event without a change.
+LATER defers the event, which on a FIFO channel also blocks the messages behind it. A
+nondeterministic handler yields its alternatives.
+
+`sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open`, `Close`
+and `ResetTimer` requests. A message to a former neighbour is passed to `returned`, or lost without
+that handler. `receive`, `link_up`, `link_down` and `opened` may take a keyword-only `connection`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar, TypeAlias, TypeVar
+
+from .class_node import has_handler
+from .errors import ModelError
+from .guards.lint import has_actions, missing_returns, misspelled_handlers
+from .guards.mutation import MutationGuard
+from .handlers import ACTION_PARAMETERS, MAY_DEFER, REQUIRED_HANDLERS, handler_outcomes
+from .handlers import METHODS as METHODS
+from .outcomes import LATER as LATER
+from .outcomes import (
+    REQUESTS,
+    HandlerCall,
+    Outcome,
+    collect_alternatives,
+    find_unhashable,
+    format_outcomes,
+    parse_outcomes,
+    require_hashable,
+    take_bounded,
+    validate_sends,
+)
+from .outcomes import Later as Later
+from .sends import FIFO, SendOrder
+from .sends import Close as Close
+from .sends import Note as Note
+from .sends import Open as Open
+from .sends import ResetTimer as ResetTimer
+from .values.identity import (
+    SET,
+    canonical,
+    distinct,
+    encoders,
+    identity,
+    node_identity,
+    serialized_as,
+)
+from .values.set_order import call_order_free, node_view, single_result
+from .values.snapshot import Digested, Snapshot, is_snapshot, node_class, unpack
+
+N = TypeVar("N")
+Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close | ResetTimer]
+Answer: TypeAlias = N | tuple[N, Sends] | None
+
+
+@serialized_as("Place")
+@dataclass(frozen=True, slots=True, eq=False)
+class NodeState:
+    """A node with its current neighbours and crash status. Drivers call it through `react`."""
+
+    node: Any
+    links: frozenset[str]
+    up: bool = True
+    clocks: ClassVar[tuple[Any, ...]] = ()  # see ClockedState
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, NodeState) and identity(self) == identity(other)
+
+    def __hash__(self) -> int:
+        return hash(identity(self))
+
+    def linked(self, other: str) -> bool:
+        """Return whether the node considers its link to `other` up."""
+        return other in self.links
+
+    def with_link(self, other: str) -> NodeState:
+        return replace(self, links=self.links | {other})
+
+    def without_link(self, other: str) -> NodeState:
+        return replace(self, links=self.links - {other})
+
+    def with_clocks(self, clocks: tuple[Any, ...] = ()) -> NodeState:
+        if clocks == self.clocks:
+            return self
+        parts = self.node, self.links, self.up
+        return ClockedState(*parts, clocks) if clocks else NodeState(*parts)
+
+    def react(
+        self,
+        me: str,
+        event: str,
+        *arguments: Any,
+        known: Collection[str] | None = None,
+        order: SendOrder = FIFO,
+        connection: int = 0,
+    ) -> tuple[tuple[NodeState, Any], ...]:
+        """Call the handler for `event` and return each outcome as (next state, sends).
+
+        An empty result means LATER. `me` is the node's name, and `known` lists its potential
+        neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
+        raises.
+        """
+        where, before, links = HandlerCall(me, event, arguments, connection), self.node, self.links
+        if method_of(before, event) is None:
+            if event in REQUIRED_HANDLERS:
+                kind = node_class(before).__name__
+                raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
+            return ((self, ()),)
+        outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
+        if known is not None and len(known) != len(links) and method_of(before, "returned"):
+            order = SendOrder(order.is_fifo, {*order.observed, *({*known} - links)})
+        for node, sends in node_outcomes(where, before, order):
+            if type(node) is not type(before):
+                kind = type(before).__name__
+                raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
+            try:
+                hash((node, sends))
+            except TypeError:
+                for value in (node, *sends):
+                    require_hashable(value, where)
+            after = self if node is before else NodeState(node, links, self.up)
+            for send in sends:
+                if isinstance(send, tuple) and send[0] not in links:
+                    outcomes += after.with_returns(where, sends, known, order)
+                    break
+            else:
+                outcomes.append((after, sends))
+        if not outcomes and event not in MAY_DEFER:
+            raise ModelError(f"{where} returned LATER; only receive and timeout can be deferred")
+        return tuple(outcomes)
+
+    def with_returns(
+        self, where: HandlerCall, sends: Sends, known: Collection[str] | None, order: SendOrder
+    ) -> list[tuple[NodeState, tuple[Any, ...]]]:
+        """Pass the sends to unlinked peers to `returned`, and return each (state, other sends)."""
+        me = where.name
+        branches: list[tuple[NodeState, tuple[Any, ...]]] = [(self, ())]
+        for send in sends:
+            if isinstance(send, REQUESTS) or send[0] in self.links:
+                branches = [(state, (*sent, send)) for state, sent in branches]
+            elif known is not None and send[0] not in known:
+                others = ", ".join(sorted({*known} - {me}))
+                hint = f"possible neighbours: {others}" if others else "add a link"
+                raise ModelError(
+                    f"{where} sends {send!r}, but {me} is never linked to {send[0]}; {hint}"
+                )
+            else:
+                branches = [
+                    (after, (*sent, *resent))
+                    for state, sent in branches
+                    for after, resent in state.react(
+                        me, "returned", *send, known=known, order=order
+                    )
+                ]
+        return branches
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ClockedState(NodeState):
+    """A node state that also tracks timers. Handlers never see this part.
+
+    In timed mode, `clocks` has (name, earliest, latest) in ticks for each running timer. Otherwise
+    it has (name,) for each timer that was reset an odd number of times.
+    """
+
+    clocks: tuple[Any, ...] = ()  # type: ignore[misc]
+
+
+def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:
+    """Return the outcomes of a handler of either kind of node."""
+    if is_snapshot(node):
+        return node.outcomes(call)
+    if call.arguments and isinstance(call.arguments[-1], Digested):  # a class node's message
+        call = replace(call, arguments=(*map(unpack, call.arguments),))
+    return handler_outcomes(call, node, order)
+
+
+def encode_node_state(state: NodeState) -> str:
+    return f"Place({node_identity(state.node)},{identity(state.links)},{state.up})"
+
+
+encoders[NodeState] = encode_node_state
+encoders[ClockedState] = lambda state: encode_node_state(state) + identity(state.clocks)
+
+
+def call_timers(state: NodeState) -> Any:
+    """Return the node's timers, in an order that is the same in every process."""
+    node = state.node
+    if is_snapshot(node):
+        return node.timers()
+    guard = MutationGuard(node, ())
+    has_sets, where = SET in guard.encoding, f"{type(node).__name__}.timers()"
+    timers = node.timers() if guard.is_needed or not has_sets else None
+    guard.verify(where)
+    return single_result(where, node_view(node).timers, timers_key) if has_sets else timers
+
+
+def timers_key(timers: Any) -> frozenset[str]:
+    return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
+
+
+def call_actions(state: NodeState) -> tuple[Any, ...]:
+    """Return the node's application actions, in an order that is the same in every process."""
+    if isinstance(state.node, Snapshot):
+        return state.node.actions()
+    where, guard = f"{type(state.node).__name__}.actions()", MutationGuard(state.node, ())
+
+    def listed(node: Any) -> tuple[Any, ...]:
+        actions = node.actions()
+        if isinstance(actions, str) or not isinstance(actions, Iterable):
+            raise ModelError(f"{where} must return a list, got {actions!r}")
+        return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
+
+    actions: tuple[Any, ...] = call_order_free(where, listed, state.node, identity)
+    guard.verify(where)
+    require_hashable(actions, where)
+    return actions
+
+
+def method_of(node: Any, name: str) -> Any:
+    """Return the bound handler or None. Looks on the class, since a field may be called `sent`."""
+    if isinstance(node, Digested):
+        return node.outcomes if has_handler(node_class(node), name) else None  # type: ignore[attr-defined]
+    if name in ACTION_PARAMETERS and not has_actions(node_class(node)):
+        return None
+    return getattr(node, name) if callable(getattr(type(node), name, None)) else None
+
+
+# Aliases for the names that release 0.1 exported.
+Mistake = ModelError
+Place = NodeState
+MUST_ANSWER = REQUIRED_HANDLERS
+MAY_WAIT = MAY_DEFER
+answers = parse_outcomes
+yielded = collect_alternatives
+told = validate_sends
+see_that_it_is_frozen = require_hashable
+culprit = find_unhashable
+shown = format_outcomes
+misspelt = misspelled_handlers
+dropped = missing_returns

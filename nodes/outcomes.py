@@ -1,0 +1,169 @@
+"""Validate a handler's return value and normalize it to outcomes: (next node, sends) pairs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, fields, is_dataclass
+from functools import lru_cache, partial
+from inspect import signature
+from itertools import islice
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from typing import Any, Final, TypeAlias
+
+from .errors import ModelError
+from .sends import Close, Note, Open, Raised, ResetTimer
+from .values.identity import identity
+from .values.set_order import order_error
+
+Outcome: TypeAlias = tuple[Any, tuple[Any, ...]]  # the next node, and its sends
+
+REQUESTS: Final = (Note, Open, Close, ResetTimer, Raised)  # the sends that are not messages
+CONNECTION_EVENTS: Final = ("receive", "link_up", "link_down", "opened")
+MAX_YIELDS: Final = 10_000  # outcomes or sends that one call may generate
+
+
+class Later:
+    """The type of LATER."""
+
+    def __repr__(self) -> str:
+        return "LATER"
+
+    def __reduce__(self) -> str:
+        return "LATER"  # by name, so that a model shipped to Spark returns the same object
+
+
+LATER: Any = Later()
+
+
+@dataclass(slots=True)
+class HandlerCall:
+    """Names a call in messages. The text is built only when it is needed."""
+
+    name: str
+    event: str
+    arguments: tuple[Any, ...] = ()
+    connection: int = 0
+
+    def bind(self, handler: Any) -> Any:
+        """Return the handler with `connection` filled in, if it is a keyword-only parameter."""
+        if self.event not in CONNECTION_EVENTS or not takes_connection(
+            getattr(handler, "__func__", handler)
+        ):
+            return handler
+        is_local = self.event == "receive" and self.arguments[0] in (None, self.name)
+        return partial(handler, connection=None if is_local else self.connection)
+
+    def __str__(self) -> str:
+        return f"{self.name}.{self.event}({', '.join(map(repr, self.arguments))})"
+
+
+@lru_cache(1024)
+def takes_connection(function: Any) -> bool:
+    parameter = signature(function).parameters.get("connection")
+    return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
+
+
+def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Outcome]:
+    """Normalize a handler's return value to a list of (node, sends); empty if it defers."""
+    if type(answer) is type(node):
+        return [(answer, ())]
+    if answer is LATER:
+        return []
+    if answer is None:
+        return [(node, ())]
+    if isinstance(answer, GeneratorType):
+        return [
+            outcome
+            for alternative in collect_alternatives(answer, where) or [None]
+            for outcome in parse_outcomes(alternative, node, where)
+        ]
+    if type(answer) in (CoroutineType, AsyncGeneratorType):
+        if isinstance(answer, CoroutineType):
+            answer.close()
+        raise ModelError(f"{where} is asynchronous; write `def` instead of `async def`")
+    if type(answer) is not tuple:
+        return [(answer, ())]
+    if len(answer) != 2:
+        raise ModelError(f"{where} returned {answer!r}; expected a node or (node, sends)")
+    return [(answer[0], validate_sends(answer[1], where))]
+
+
+def collect_alternatives(
+    answer: GeneratorType[Any, None, Any], where: HandlerCall | str
+) -> list[Any]:
+    """Return the values that a handler yields. Raises ModelError if it also returns one."""
+
+    def alternatives() -> Iterator[Any]:
+        return_value = yield from answer
+        if return_value is not None:
+            raise ModelError(
+                f"{where} is a generator, so `return {return_value!r}` is lost: yield it"
+            )
+
+    return take_bounded(alternatives(), where, "alternatives")
+
+
+def take_bounded(items: Iterable[Any], where: HandlerCall | str, noun: str) -> list[Any]:
+    """Return the items of an iterator. Raises ModelError if it does not seem to end."""
+    taken = list(islice(items, MAX_YIELDS + 1))
+    if len(taken) > MAX_YIELDS:
+        raise ModelError(f"{where} yields more than {MAX_YIELDS:,} {noun}; does its loop end?")
+    return taken
+
+
+def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
+    """Return a handler's sends as a tuple. Raises ModelError if they are malformed."""
+    if type(sends) is list:  # the common case
+        for send in sends:
+            if type(send) is not tuple or len(send) != 2 or type(send[0]) is not str:
+                break
+        else:
+            return tuple(sends)
+    elif isinstance(sends, str) or not isinstance(sends, Iterable):
+        raise ModelError(f"{where} sends {sends!r}; expected a list of (to, message)")
+    items = tuple(sends if type(sends) in (list, tuple) else take_bounded(sends, where, "sends"))
+    if type(sends) is set or type(sends) is frozenset:
+        items = tuple(sorted(items, key=identity))
+        receivers = [send[0] for send in items if isinstance(send, tuple) and send]
+        if len({*receivers}) < len(receivers):
+            raise order_error(where, "because it returns its sends to one node as a set")
+    for send in items:
+        is_pair = isinstance(send, tuple) and len(send) == 2
+        if (is_pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
+            continue
+        if is_pair and send[0] is None:
+            raise ModelError(f"{where} cannot send to None: a message from Tell has no sender")
+        raise ModelError(f"{where} sends the item {send!r}; expected a list of (to, message) pairs")
+    return items
+
+
+def require_hashable(value: Any, where: HandlerCall | str) -> None:
+    """Raise ModelError, naming the mutable part, if `value` is not hashable."""
+    try:
+        hash(value)
+    except TypeError:
+        label, mutable = find_unhashable(value)
+        raise ModelError(
+            f"{where}: {label}{mutable!r} is a {type(mutable).__name__}, which is mutable;"
+            " use a tuple, a frozenset or a frozen dataclass"
+        ) from None
+
+
+def find_unhashable(value: Any, name: str = "") -> tuple[str, Any]:
+    """Return the label and the value of the innermost unhashable part."""
+    parts: list[tuple[str, Any]] = []
+    if is_dataclass(value):
+        parts = [(f"field {field.name}: ", getattr(value, field.name)) for field in fields(value)]
+    elif isinstance(value, tuple):
+        parts = [(name, part) for part in value]
+    for label, part in parts:
+        try:
+            hash(part)
+        except TypeError:
+            return find_unhashable(part, label)
+    return name, value
+
+
+def format_outcomes(outcomes: list[Outcome]) -> str:
+    texts = [f"{node} and sends {list(sends)}" if sends else f"{node}" for node, sends in outcomes]
+    return " or ".join(texts) or "LATER"

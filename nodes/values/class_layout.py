@@ -1,0 +1,138 @@
+"""Where the instances of a class keep their state, and whether they have an identity."""
+
+from __future__ import annotations
+
+import types
+from dataclasses import dataclass
+from enum import Enum
+from functools import _lru_cache_wrapper, lru_cache
+from logging import Logger
+from struct import calcsize
+from typing import Any, NewType, TypeVar
+
+from roamcheck.nodes.class_node import Blueprint, Node
+
+from .adapters import ADAPTERS, PLAIN, Adapter, pickle_adapter
+from .identity import ExactTuple, is_standard
+from .set_order import SetView
+
+# The checker's own subclasses, which are frozen as the built-in types that they stand for.
+SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, SetView: frozenset}
+# Instances of these are part of the program, except for closures and bound methods.
+PROGRAM_TYPES: tuple[Any, ...] = (
+    *(type, Enum, Logger, TypeVar, NewType, _lru_cache_wrapper),
+    *(types.ModuleType, types.FunctionType, types.BuiltinFunctionType),
+    *(types.MethodDescriptorType, types.WrapperDescriptorType, types.MemberDescriptorType),
+    *(types.GetSetDescriptorType, types.EllipsisType, types.NotImplementedType),
+)
+# Immutable values whose attributes include lazily filled caches; pickling omits those.
+PYTHON_VALUE_MODULES = ("fractions", "ipaddress", "pathlib", "typing")
+NATIVE_VALUE_MODULES = ("builtins", "datetime", "decimal", "re", "types", "numpy")
+EXCEPTION_FIELDS = ("args", "__cause__", "__context__", "characters_written")
+HEAP_TYPE = 1 << 9
+POINTER = calcsize("P")
+
+
+@dataclass(frozen=True, slots=True)
+class ClassLayout:
+    kind: Any
+    base: Any  # the nearest base class that is written in C
+    adapter: Adapter
+    slots: dict[str, Any]  # descriptors, by their names in forms
+    nullable: frozenset[str] = frozenset()  # slots that read as None while they are unset
+    has_dict: bool = False
+    has_identity: bool = False
+    is_frozen: bool = False  # has an identity, which programs rarely depend on
+    is_program: bool = False
+    is_node: bool = False
+
+
+@lru_cache(maxsize=4096)
+def class_layout(kind: Any) -> ClassLayout:
+    base = kind = SUBSTITUTES.get(kind, kind)
+    is_program = issubclass(kind, PROGRAM_TYPES)
+    if package(kind) in PYTHON_VALUE_MODULES and is_standard(kind) and has_value_hash(kind):
+        return ClassLayout(kind, kind, pickle_adapter(kind, False), {}, is_program=is_program)
+    while not is_native(base):
+        base = base.__base__
+    fields = exception_fields(base)
+    slots, has_dict = fields | python_slots(kind), bool(kind.__dictoffset__)
+    is_value = has_value_hash(base) and base is not memoryview
+    is_value &= package(base) in NATIVE_VALUE_MODULES or issubclass(base, tuple)
+    return ClassLayout(
+        kind,
+        base,
+        ADAPTERS.get(base) or default_adapter(base),
+        slots,
+        nullable=frozenset(fields),
+        has_dict=has_dict,
+        has_identity=has_dict or bool(slots) or not (is_value or base is slice),
+        is_frozen=is_value or is_frozen_class(kind),
+        is_program=is_program,
+        is_node=issubclass(kind, Node | Blueprint),
+    )
+
+
+def package(kind: type) -> str:
+    return str(kind.__module__).partition(".")[0]
+
+
+def has_value_hash(kind: Any) -> bool:
+    return kind.__hash__ not in (None, object.__hash__)
+
+
+def default_adapter(base: type) -> Adapter:
+    if issubclass(base, BaseException):
+        is_plain = package(base) == "builtins" or storage(base) <= storage(BaseException)
+    else:
+        is_plain = storage(base) <= storage(object) and not base.__itemsize__
+    return PLAIN if is_plain else pickle_adapter(base, package(base) not in ("datetime", "decimal"))
+
+
+def storage(kind: type) -> int:
+    """Return the size of an instance without the pointers to its dict and weak references."""
+    has_trailing_dict = bool(kind.__itemsize__) and kind.__dictoffset__ == -POINTER
+    pointers = (kind.__dictoffset__ > 0) + has_trailing_dict + (kind.__weakrefoffset__ > 0)
+    return kind.__basicsize__ - POINTER * pointers
+
+
+def is_native(kind: Any) -> bool:
+    """Return whether a class may add state that is neither in `__dict__` nor in `__slots__`."""
+    if not kind.__flags__ & HEAP_TYPE or kind in ADAPTERS:
+        return True
+    if getattr(vars(kind).get("__new__"), "__self__", None) is kind:
+        return True
+    return "__slots__" not in vars(kind) and storage(kind) > storage(kind.__base__)
+
+
+def python_slots(kind: type) -> dict[str, Any]:
+    slots: dict[str, Any] = {}
+    for owner in reversed(kind.__mro__):
+        if "__slots__" in vars(owner):
+            for name, member in sorted(vars(owner).items()):
+                if type(member) is types.MemberDescriptorType and member.__objclass__ is owner:
+                    if (label := f".{name}") in slots:  # the inherited slot is hidden, but exists
+                        slots[f"{label}#{len(slots)}"] = slots[label]
+                    slots[label] = member
+    return slots
+
+
+def exception_fields(base: type) -> dict[str, Any]:
+    """Return the descriptors of a built-in exception, except its traceback, which is not state."""
+    if not issubclass(base, BaseException):
+        return {}
+    fields = {
+        f".{name}": member
+        for owner in base.__mro__
+        if owner is not BaseExceptionGroup and package(owner) == "builtins"
+        for name, member in vars(owner).items()
+        if name in EXCEPTION_FIELDS or type(member) is types.MemberDescriptorType
+    }
+    return dict(sorted(fields.items()))  # setting __cause__ overwrites __suppress_context__
+
+
+def is_frozen_class(kind: Any) -> bool:
+    """Return whether a class is a frozen dataclass or attrs class that is compared by value."""
+    params = vars(kind).get("__dataclass_params__")
+    is_frozen_attrs = getattr(kind.__setattr__, "__name__", "") == "_frozen_setattrs"
+    return bool(is_frozen_attrs or (params and params.frozen)) and kind.__eq__ is not object.__eq__

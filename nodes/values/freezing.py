@@ -1,0 +1,52 @@
+"""Turns an object graph into its form (see `forms`)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import NamedTuple
+
+from .class_layout import SUBSTITUTES
+from .forms import Form, UnsupportedState, digest
+from .references import References
+from .text import path_to
+from .thawing import thaw
+from .traversal import FreezeOptions, run_freezer
+
+__all__ = ["SUBSTITUTES", "Form", "Frozen", "UnsupportedState", "digest", "freeze"]
+
+
+class Frozen(NamedTuple):
+    form: Form
+    is_thawable: bool
+    has_order: bool  # another exact form may have the same unordered form
+    has_sets: bool
+    holds_node: bool
+
+
+def freeze(
+    value: object,
+    references: References,
+    *,
+    unordered: bool = False,
+    ignore: Collection[str] = (),
+    copies_containers: bool = False,
+    lenient: bool = False,
+) -> Frozen:
+    """Return the form of everything that is reachable from `value`.
+
+    `unordered` sorts dict entries and attributes, and disregards the identity of frozen objects.
+    `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
+    of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
+    """
+    options = FreezeOptions(unordered, ignore, copies_containers)
+    freezer, form = run_freezer(value, references, options)
+    if freezer.unreadable and not lenient:
+        record, reason = freezer.unreadable[0]
+        raise UnsupportedState(reason, path_to(record, form, references))
+    is_thawable = freezer.is_thawable
+    if is_thawable and freezer.needs_trial and not lenient:
+        try:
+            is_thawable = run_freezer(thaw(form, references), references, options)[1] == form
+        except UnsupportedState:
+            is_thawable = False
+    return Frozen(form, is_thawable, freezer.has_order, freezer.has_sets, freezer.holds_node)

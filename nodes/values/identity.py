@@ -1,0 +1,383 @@
+"""The canonical encoder, which decides whether two values are the same state.
+
+Python's `==` is too coarse for that: `True == 1`, NamedTuples of different classes are equal, and
+a dataclass ignores its `compare=False` fields. `identity` encodes the type and every part of a
+value as text, without calling its `__eq__`.
+
+Classes, functions and other objects that Python compares by address are encoded as a name and a
+process-local serial number. `canonical` drops the numbers, so its text is the same in every
+process. Control characters mark the special parts of an encoding; strings have theirs escaped.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections import deque
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from functools import cache, cached_property, partial
+from itertools import count
+from operator import attrgetter, is_
+from threading import get_ident
+from types import (
+    BuiltinFunctionType,
+    FunctionType,
+    MappingProxyType,
+    MemberDescriptorType,
+    MethodType,
+    ModuleType,
+    NoneType,
+)
+from typing import Any, TypeVar
+
+from roamcheck.nodes.errors import ModelError
+
+T = TypeVar("T")
+Encoder = Callable[[Any], str]
+
+SERIAL = re.compile("\0[^\1]*\1")
+MUTABLE = "\2"  # occurs in the encoding of a value with a part that can change
+SET = "\3"  # occurs in the encoding of a value that contains a frozenset
+CACHE_BYTES = 1 << 23
+ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
+SCALARS = (NoneType, bool, int, float, complex, str, bytes)
+PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
+
+referents: dict[str, Any] = {}  # by serial; keeps the objects alive, so no address is reused
+_references: dict[int, str] = {}  # by address
+_dict_records: set[type] = set()  # dataclasses whose identity is that of their __dict__
+_serials = count()
+_recent: dict[int, tuple[str, Any]] = {}  # by address: the encoding, and the value itself
+_recent_bytes = 0
+_ancestors: dict[int, list[int]] = {}  # by thread: the mutable objects that are being encoded
+
+
+class NestingError(ModelError, RecursionError):
+    """The stack overflowed while a value was encoded; the caller may know a better reason."""
+
+
+def identity(value: Any) -> str:
+    """Return a text that two values of this process share only if they are the same state."""
+    global _recent_bytes
+    kind = type(value)
+    if kind in PLAIN:
+        return hex(value) if kind is int else repr(value)
+    known = _recent.get(id(value))
+    if known is not None:
+        return known[0]
+    try:
+        text = (encoders.get(kind) or encoders.setdefault(kind, _encoder(kind)))(value)
+    except RecursionError:
+        raise NestingError("a value in the state is nested too deeply; use a flat tuple") from None
+    if MUTABLE not in text:
+        _recent_bytes += len(text) + ENTRY_BYTES
+        if _recent_bytes > CACHE_BYTES:
+            clear_cache()
+        _recent[id(value)] = text, value
+    return text
+
+
+def node_identity(node: Any) -> str:
+    """Return `identity`, but ignore the node's own address if its class has no `__eq__`."""
+    kind: Any = type(node)
+    return _instance_encoder(kind)(node) if kind.__eq__ is object.__eq__ else identity(node)
+
+
+SERIALIZATION_TAGS: dict[object, str] = {}  # by class; subclasses do not inherit a tag
+
+
+def serialized_as(tag: str) -> Callable[[T], T]:
+    """Fix the name under which a class enters stored digests, so that it can be renamed."""
+
+    def register(cls: T) -> T:
+        SERIALIZATION_TAGS[cls] = tag
+        return cls
+
+    return register
+
+
+def canonical(value: Any) -> bytes:
+    """Return the encoding that is the same in every process, for digests and fingerprints."""
+    return SERIAL.sub("", identity(value)).encode("ascii", "backslashreplace")
+
+
+def clear_cache() -> None:
+    """Forget the recent encodings, which assume that frozen values do not change."""
+    global _recent_bytes
+    _recent.clear()
+    _recent_bytes = 0
+
+
+def is_same(first: Any, second: Any) -> bool:
+    return first is second or identity(first) == identity(second)
+
+
+def is_copy(first: Any, second: Any) -> bool:
+    """Quickly test whether two values are the same state. True is certain; False is not."""
+    if first is second:
+        return True
+    kind = type(first)
+    if kind is not type(second):
+        return False
+    if kind is tuple:
+        return len(first) == len(second) and (
+            all(map(is_, first, second)) or all(map(is_copy, first, second))
+        )
+    if kind in PLAIN:
+        return bool(first == second)
+    if kind in _dict_records:
+        left, right = first.__dict__, second.__dict__
+        return [*left] == [*right] and all(map(is_copy, left.values(), right.values()))
+    return identity(first) == identity(second)
+
+
+def distinct(values: Iterable[T]) -> tuple[T, ...]:
+    """Return the values in order, without repetitions."""
+    return tuple({identity(value): value for value in values}.values())
+
+
+def index_of(values: Iterable[Any], value: Any) -> int:
+    """Return the first position of `value`. Raises ValueError."""
+    return [*map(identity, values)].index(identity(value))
+
+
+def memoize(function: Callable[[Any], T], limit: int = 100_000) -> Callable[[Any], T]:
+    """Cache up to `limit` results of a function by the identity of its argument."""
+    results: dict[str, T] = {}
+
+    def cached(value: Any) -> T:
+        key = identity(value)
+        try:
+            return results[key]
+        except KeyError:
+            if len(results) >= limit:
+                results.clear()
+        return results.setdefault(key, function(value))
+
+    return cached
+
+
+class ExactTuple(tuple[Any, ...]):
+    """A tuple whose items are compared by `identity`: a state vector, or a key for a cache."""
+
+    __slots__ = ()
+    __hash__ = tuple.__hash__
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, tuple):
+            return NotImplemented
+        return len(self) == len(other) and all(map(is_same, self, other))
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+
+def attributes(value: Any) -> dict[str, Any]:
+    """Return an object's slots and instance attributes, except its cached properties."""
+    kind: Any = type(value)
+    slots, derived = _layout(kind)
+    stored = {name: getattr(value, name) for name in slots if hasattr(value, name)}
+    if kind.__dictoffset__:
+        stored.update(vars(value))
+    for name in derived:
+        stored.pop(name, None)
+    return stored
+
+
+def is_standard(definition: Any) -> bool:
+    """Return whether a class, function or module belongs to the standard library."""
+    name = definition.__name__ if isinstance(definition, ModuleType) else definition.__module__
+    if name in ("types", "abc") and isinstance(definition, type):  # or was created dynamically
+        return hasattr(sys.modules[name], definition.__name__)
+    return str(name).partition(".")[0] in sys.stdlib_module_names
+
+
+@cache
+def _layout(kind: type) -> tuple[list[str], list[str]]:
+    """Return a class's `__slots__` members, and the attributes that are not part of its state."""
+    members = [item for base in kind.__mro__ for item in vars(base).items()]
+    slots = [name for name, member in members if isinstance(member, MemberDescriptorType)]
+    derived = [name for name, member in members if isinstance(member, cached_property)]
+    return slots, [*derived, "__orig_class__", "__dict__", "__weakref__"]
+
+
+def _reference(value: Any) -> str:
+    """Encode an object by its address."""
+    if id(value) not in _references:
+        name, origin = f"{type(value).__qualname__} object", ""
+        if isinstance(value, type | FunctionType):
+            line = value.__code__.co_firstlineno if isinstance(value, FunctionType) else ""
+            name, origin = (
+                SERIALIZATION_TAGS.get(value, value.__qualname__),
+                f"{value.__module__}{line}",
+            )
+        elif isinstance(value, ModuleType):
+            name = value.__name__
+        # The origin comes first so that namesakes sort in the same order in every process.
+        serial = f"\0{origin[-12:]}:{next(_serials)}\1"
+        referents[serial] = value
+        _references.setdefault(id(value), f"<{name}{_captured(value)}{serial}")
+    return _references[id(value)]
+
+
+def _captured(value: Any) -> str:
+    """Return the scalars that tell apart the functions from one factory."""
+    if not isinstance(value, FunctionType):
+        return ""
+    parts = [*(value.__defaults__ or ())]
+    for cell in value.__closure__ or ():
+        with suppress(ValueError):  # an unbound variable
+            parts.append(cell.cell_contents)
+    return _sequence(part for part in parts if type(part) in SCALARS)
+
+
+def _sequence(items: Iterable[Any]) -> str:
+    return f"({','.join(map(identity, items))})"
+
+
+def encode_tuple(items: tuple[Any, ...]) -> str:
+    """Return `identity(items)` without caching it, for a tuple that is used only once."""
+    for item in items:
+        if type(item) not in PLAIN:
+            break
+    else:
+        try:
+            return repr(items)
+        except ValueError:  # an integer with too many digits
+            pass
+    parts = []
+    for item in items:  # the common cases of `identity`, inlined
+        if type(item) is str or item is None:
+            parts.append(repr(item))
+        elif type(item) is int:
+            parts.append(hex(item))
+        else:
+            known = _recent.get(id(item))
+            parts.append(identity(item) if known is None else known[0])
+    return f"({','.join(parts)})"
+
+
+def _frozenset(value: frozenset[Any]) -> str:
+    return f"{SET}({','.join(sorted(map(identity, frozenset.__iter__(value))))})"
+
+
+def _float(value: float) -> str:
+    text = float.__repr__(value)
+    return _reference(value) if text == "nan" else text  # containers compare NaN by address
+
+
+# How to encode the built-in content of an instance of these types or of their subclasses.
+CONTENTS: dict[Any, Encoder] = {
+    tuple: lambda value: encode_tuple((*tuple.__iter__(value),)),
+    frozenset: _frozenset,
+    str: str.__repr__,
+    bytes: bytes.__repr__,
+    int: hex,
+    float: _float,
+    list: _sequence,
+    deque: lambda value: _sequence((value.maxlen, *value)),
+    bytearray: _sequence,
+    set: lambda value: _frozenset(frozenset(value)),
+    dict: lambda value: _sequence(value) + _sequence(value.values()),
+    MappingProxyType: lambda value: _sequence(value) + _sequence(value.values()),
+}
+encoders: dict[type, Encoder] = {  # by exact type; filled on demand
+    tuple: encode_tuple,
+    ExactTuple: encode_tuple,
+    frozenset: _frozenset,
+    float: _float,
+    bytes: repr,
+    complex: lambda value: "complex" + _sequence((value.real, value.imag)),
+    re.Pattern: lambda value: "pattern" + _sequence((value.pattern, value.flags)),
+    MethodType: lambda value: "method" + _sequence((value.__func__, value.__self__)),
+    BuiltinFunctionType: lambda value: "builtin" + _sequence((value.__name__, value.__self__)),
+    partial: lambda value: _reference(value) + _sequence((value.func, value.args, value.keywords)),
+}
+
+
+def _encoder(kind: Any) -> Encoder:
+    """Choose the function that encodes instances of a class as text for state comparison."""
+    if issubclass(kind, type):
+        return _reference
+    tag = _reference(kind)
+    if issubclass(kind, Enum):  # a combination of flags may have no name
+        return lambda value: f"{tag}.{identity(value._name_ or value._value_)}"
+    if kind.__eq__ is object.__eq__:
+        if is_standard(kind):  # a function, sentinel, logger or lock
+            return _reference
+        encode = _instance_encoder(kind)
+        return lambda value: encode(value) + _reference(value)
+    bases = [base for base in kind.__mro__[:-1] if "__eq__" in vars(base)]
+    is_opaque = any(is_standard(base) and base.__module__ != "collections.abc" for base in bases)
+    is_opaque |= not (kind.__dictoffset__ or hasattr(kind, "__slots__"))
+    if is_opaque and not issubclass(kind, tuple(CONTENTS)) and not is_dataclass(kind):
+        mark = MUTABLE if kind.__hash__ is None else ""
+        return partial(_acyclic, lambda value: mark + tag + _reduced(value))
+    return _instance_encoder(kind)
+
+
+def _reduced(value: Any) -> str:
+    """Encode a library value, such as a Decimal or a date, by the parts that pickle would store."""
+    try:
+        parts = value.__reduce_ex__(2)
+    except TypeError:
+        return _reference(value)
+    if isinstance(parts, str):
+        return repr(parts)
+    return _sequence((*parts[1:3], *(tuple(items or ()) for items in parts[3:5])))
+
+
+@cache
+def _instance_encoder(kind: Any) -> Encoder:
+    """Return an encoder of the class, built-in content and attributes of an instance."""
+    tag = _reference(kind)
+    base = next((base for base in kind.__mro__ if base in CONTENTS), None)
+    content = CONTENTS.get(base, lambda _: "")
+
+    def encode(value: Any) -> str:
+        parts = [f"{name}={identity(part)}" for name, part in sorted(attributes(value).items())]
+        return f"{tag}[{content(value)};{','.join(parts)}]"
+
+    if base is not None and base.__hash__ and base is not MappingProxyType:
+        if not kind.__dictoffset__ and not _layout(kind)[0]:
+            return lambda value: f"{tag}[{content(value)}]"
+    elif base is None and is_dataclass(kind):
+        params = vars(kind).get("__dataclass_params__")  # a plain subclass can gain attributes
+        if params is not None and params.frozen:
+            return _dataclass_encoder(kind, encode)
+    return partial(_acyclic, lambda value: MUTABLE + encode(value))
+
+
+def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
+    """Return a fast encoder for instances that hold exactly their fields."""
+    tag, names = _reference(kind), [field.name for field in fields(kind)]
+    read, is_single = attrgetter(*names) if names else lambda _: (), len(names) == 1
+    declared, has_dict = {*names, *_layout(kind)[1]}, bool(kind.__dictoffset__)
+    if has_dict and not _layout(kind)[0] and kind.__eq__ is not object.__eq__:
+        _dict_records.add(kind)
+
+    def encode(value: Any) -> str:
+        if has_dict and not declared.issuperset(value.__dict__):
+            return fallback(value)
+        try:
+            parts = read(value)
+        except AttributeError:  # a field with init=False that has no value
+            return fallback(value)
+        return tag + encode_tuple((parts,) if is_single else parts)
+
+    return encode if declared.issuperset(_layout(kind)[0]) else fallback
+
+
+def _acyclic(encode: Encoder, value: Any) -> str:
+    """Return `encode(value)`, or a back-reference if the value is already being encoded."""
+    ancestors = _ancestors.setdefault(get_ident(), [])
+    if id(value) in ancestors:
+        return f"{MUTABLE}^{len(ancestors) - ancestors.index(id(value))}"
+    ancestors.append(id(value))
+    try:
+        return encode(value)
+    finally:
+        ancestors.pop()

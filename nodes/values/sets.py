@@ -1,0 +1,110 @@
+"""Sets whose iteration order is a nondeterministic choice of the running handler."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator
+from copy import deepcopy
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.analysis.set_usage import Usage, usage_in
+from roamcheck.nodes.class_node import CURRENT, Effects
+
+from .freezing import SUBSTITUTES
+from .set_order import DERIVING_METHODS, is_totally_ordered
+
+MAX_PERMUTED = 4  # a larger set is iterated in each rotation, and reversed
+
+
+class SetOrders:
+    """The iteration orders chosen during one call. An unchanged set keeps its order."""
+
+    def __init__(
+        self, effects: Effects, pick: Callable[[int], int], unguarded: Callable[..., Any]
+    ) -> None:
+        self.effects, self.pick, self.unguarded = effects, pick, unguarded
+        self.orders: dict[tuple[int, ...], tuple[Any, list[Any], list[Any]]] = {}
+        self.is_sampled = False  # whether some orders of a large set were left out
+
+    def iterate(self, source: Any, members: list[Any], caller: FrameType | None) -> Iterator[Any]:
+        """Return an iterator over `members`, the content of the set `source`."""
+        kinds = {*map(type, members)}
+        members.sort(key=None if kinds in ({int}, {str}) else self.effects.sort_key)
+        if caller is not None and self.unguarded(is_order_free, caller, members):
+            return iter(members)
+        key = id(source), *map(id, members)
+        if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
+            is_large = len(members) > MAX_PERMUTED
+            self.orders[key] = (
+                (source, self.rotated(members), []) if is_large else (source, [], members)
+            )
+        return self.in_chosen_order(*self.orders[key])
+
+    def rotated(self, members: list[Any]) -> list[Any]:
+        self.is_sampled = True
+        start = self.pick(len(members) + 1)
+        return members[::-1] if start == len(members) else members[start:] + members[:start]
+
+    def in_chosen_order(self, source: Any, chosen: list[Any], rest: list[Any]) -> Iterator[Any]:
+        """Choose each member only when it is needed, so that taking one costs n runs, not n!."""
+        size = len(chosen) + len(rest)
+        for position in range(size):
+            if position == len(chosen):
+                chosen.append(rest.pop(self.pick(len(rest))))
+            yield chosen[position]
+            if len(source) != size:
+                raise RuntimeError("Set changed size during iteration")
+
+
+def is_order_free(caller: FrameType, members: list[Any]) -> bool:
+    """Return whether the caller passes the set directly to a function such as `sorted`.
+
+    A comprehension with calls does not qualify: in a class node they may have side effects.
+    """
+    return usage_in(caller, allows_calls=False) is Usage.AGGREGATE and all(
+        map(is_totally_ordered, members)
+    )
+
+
+def choice_set(base: Any) -> type:
+    """Return a subclass of set or frozenset that iterates as the current call chooses."""
+
+    def members_of(self: Any, caller: FrameType | None) -> Any:
+        orders = getattr(CURRENT.get(), "set_orders", None)
+        if orders is None or len(self) < 2:
+            return base.__iter__(self)
+        return orders.iterate(self, [*base.__iter__(self)], caller)
+
+    def pop(self: Any) -> Any:
+        for member in members_of(self, None):
+            self.remove(member)
+            return member
+        return base.pop(self)  # raises KeyError
+
+    def derived(method: Callable[..., Any]) -> Callable[..., Any]:
+        def derive(*operands: Any) -> Any:
+            result = method(*operands)
+            return result if result is NotImplemented else kind(result)
+
+        return derive
+
+    def text(self: Any) -> str:
+        inside = f"{{{', '.join(sorted(map(repr, base.__iter__(self))))}}}" if self else ""
+        return inside if base is set and self else f"{base.__name__}({inside})"
+
+    namespace: dict[str, Any] = {name: derived(getattr(base, name)) for name in DERIVING_METHODS}
+    namespace |= {
+        "__iter__": lambda self: members_of(self, sys._getframe(1)),
+        "__reduce__": lambda self: (base, ([*self],)),
+        "__deepcopy__": lambda self, memo: kind(deepcopy([*base.__iter__(self)], memo)),
+        "__copy__": lambda self: kind(self),
+        "__repr__": text,
+        "__slots__": (),
+    }
+    kind: type = type(base.__name__, (base,), namespace | ({"pop": pop} if base is set else {}))
+    SUBSTITUTES[kind] = base
+    return kind
+
+
+CHOICE_SETS: dict[type, type] = {base: choice_set(base) for base in (set, frozenset)}

@@ -1,0 +1,18 @@
+"""The result of a property that does not hold."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """The condition that failed, and the relevant values as (name, text) pairs."""
+
+    conjunct: str
+    values: tuple[tuple[str, str], ...] = ()
+    # True if `conjunct` says what went wrong, not what should hold. Only affects the display.
+    describes_failure: bool = field(default=False, compare=False, repr=False)
+
+    def __str__(self) -> str:
+        return self.conjunct + "".join(f"; {name} = {text}" for name, text in self.values)

@@ -1,0 +1,190 @@
+"""One run of the papers' evaluation: mobile brokers, subscribers and publishers with radios."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from heapq import heappop, heappush
+from itertools import count
+from random import Random
+from types import ModuleType
+from typing import Any
+
+from roamcheck.spec.aodv import CAREFUL, Careful
+from roamcheck.spec.messages import FilterId, PublisherId, SubscriberId
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.pubsub import BrokerNode, PublisherNode, SubscriberNode, family
+from roamcheck.spec.readings import Readings
+from roamcheck.spec.state import Publisher, Subscriber
+
+from .channel import Frame, RadioChannel
+from .frames import frame_size
+from .history import Attachment, DeliveryFailure
+from .metrics import Metrics
+from .mobility import RandomWaypoint
+from .motes import BrokerMote, ClientMote, Mote
+from .parameters import Configuration, RadioParameters
+from .routers import RouterMote
+
+FILTERS = (FilterId("f1"), FilterId("f2"))  # the papers state that each event matches one
+
+
+class Experiment:
+    """The event queue, nodes and statistics of one seeded run. Implements `motes.Environment`."""
+
+    def __init__(
+        self,
+        configuration: Configuration,
+        protocol: str,
+        readings: Readings,
+        world: RadioParameters,
+        seed: int,
+        algorithms: Mapping[str, ModuleType] | None = None,
+        careful: Careful = CAREFUL,
+    ) -> None:
+        self.configuration, self.world, self.now, self.sequence = configuration, world, 0.0, count()
+        self.queue: list[Any] = []
+        self.rng = rng = Random(f"{seed}")
+        brokers = [f"b{n + 1}" for n in range(configuration.brokers)]
+        subscribers = [f"s{n + 1}" for n in range(configuration.subscribers)]
+        publishers = [f"p{n + 1}" for n in range(configuration.publishers)]
+        self.names = [*brokers, *subscribers, *publishers]
+        self.index = {name: k for k, name in enumerate(self.names)}
+        events = {
+            f"{p}-{n}": frozenset({rng.choice(FILTERS)})
+            for p in publishers
+            for n in range(int(world.publishes))
+        }
+        self.motes: dict[str, Mote] = {}
+        if protocol == "aodv":
+            for name in self.names:
+                recipients = tuple(subscribers) if name in publishers else ()
+                self.motes[name] = RouterMote(name, self, careful, recipients)
+        else:
+            shared = family(protocol, events, subscribers, publishers, readings, algorithms)  # type: ignore[arg-type]
+            fresh = KNOWN_PROTOCOLS[protocol].broker.fresh
+            for b in brokers:
+                state = fresh(b, (), (), (), None)  # type: ignore[arg-type]
+                self.motes[b] = BrokerMote(b, BrokerNode(state, shared), self, readings)
+            for s in subscribers:
+                client = Subscriber(SubscriberId(s), None, False, FILTERS, 0, FILTERS, (), ())
+                self.motes[s] = ClientMote(s, SubscriberNode(client, shared), self)
+            for p in publishers:
+                publisher = Publisher(PublisherId(p), None, False, ())
+                self.motes[p] = ClientMote(p, PublisherNode(publisher, shared), self)
+        self.mobility = RandomWaypoint(len(self.names), configuration.side, world, rng)
+        self.radio = RadioChannel(
+            len(self.names), world, rng, self.schedule, self.on_received, self.on_transmitted
+        )
+        self.join_threshold = 10 ** (world.joins / 10)
+        self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
+        self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
+        self.published_at: dict[str, float] = {}
+        self.duplicate_count, self.looping_events = 0, set[str]()
+        self.duplicates: list[tuple[str, str]] = []  # (event, subscriber)
+        self.history: list[Attachment] = []
+        self.move_nodes()
+        for b in brokers * (protocol != "aodv"):
+            self.schedule(rng.uniform(0, world.period), self.motes[b].update_timer)  # type: ignore[attr-defined]
+        for p in publishers:
+            phase = rng.uniform(0, 1)
+            for n in range(int(world.publishes)):
+                self.schedule(n + phase, self.publish, p, f"{p}-{n}")
+
+    def advance(self, seconds: float) -> bool:
+        """Simulate up to `seconds` more, and return whether the run has time left."""
+        until = min(self.now + seconds, self.world.lasts)
+        while self.queue[0][0] <= until:
+            self.now, _, callback, arguments = heappop(self.queue)
+            self.radio.now = self.now
+            callback(*arguments)
+        self.now = until
+        return until < self.world.lasts
+
+    def metrics(self) -> Metrics:
+        """Return the metrics of the run so far."""
+        samples = [pair for delivered in self.deliveries.values() for pair in delivered.values()]
+        subscribers = len(self.deliveries)
+        possible = len(self.published_at) * subscribers  # every subscriber has every filter
+        return Metrics(
+            sum(map(len, self.expected.values())) / subscribers,
+            sum(
+                len(self.expected[s] & delivered.keys()) for s, delivered in self.deliveries.items()
+            )
+            / subscribers,
+            sum(hops for hops, _ in samples) / max(1, len(samples)),
+            sum(delay for _, delay in samples) / max(1, len(samples)),
+            sum(self.radio.sent) / len(self.names),
+            sum(self.motes[s].migrations for s in self.deliveries) / subscribers,
+            self.duplicate_count / subscribers,
+            len(self.looping_events),
+            max_hops=max((hops for hops, _ in samples), default=0),
+            overall_rate=len(samples) / possible if possible else 1.0,
+        )
+
+    # ---- Events ----------------------------------------------------------------------------------
+
+    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+        """Call `callback` after a delay in simulated time."""
+        heappush(self.queue, (self.now + seconds, next(self.sequence), callback, arguments))
+
+    def move_nodes(self) -> None:
+        """Move every node and update the signal strengths, once per second."""
+        self.mobility.advance(1.0)
+        self.radio.power = self.mobility.power()
+        self.schedule(1.0, self.move_nodes)
+
+    def publish(self, publisher: str, event: str) -> None:
+        self.published_at[event] = self.now
+        self.motes[publisher].publish(event)  # type: ignore[attr-defined]
+
+    def send(self, sender: str, to: str | None, payload: Any) -> None:
+        frame = Frame(
+            self.index[sender],
+            None if to is None else self.index[to],
+            frame_size(payload, self.world),
+            payload,
+        )
+        self.radio.send(frame)
+
+    def is_in_range(self, first: str, second: str) -> bool:
+        u, v = self.index[first], self.index[second]
+        return min(self.radio.power[u][v], self.radio.power[v][u]) >= self.join_threshold
+
+    def on_transmitted(self, frame: Frame) -> None:
+        if frame.to is not None:
+            self.motes[self.names[frame.sender]].on_transmitted(self.names[frame.to], frame.payload)
+
+    def on_received(self, receiver: int, frame: Frame) -> None:
+        self.motes[self.names[receiver]].on_frame(self.names[frame.sender], frame.payload)
+
+    def expect_delivery(self, subscriber: str, event: str) -> None:
+        self.expected[subscriber].add(event)
+
+    def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
+        if event in self.deliveries[subscriber]:
+            self.duplicate_count += 1
+            self.duplicates.append((event, subscriber))
+        self.deliveries[subscriber].setdefault(event, (hops, self.now - self.published_at[event]))
+
+    def record_attachment(self, node: str, to: str | None) -> None:
+        self.history.append(Attachment(self.now, node, to))
+
+    def delivery_failures(self) -> list[DeliveryFailure]:
+        """Return the lost and the duplicated events, in order of publication."""
+        missing = [
+            (e, s)
+            for s, expected in self.expected.items()
+            for e in expected - self.deliveries[s].keys()
+        ]
+        failures = [(pair, False) for pair in missing] + [
+            (pair, True) for pair in set(self.duplicates)
+        ]
+        events = [
+            DeliveryFailure(e, e.partition("-")[0], s, self.published_at[e], twice)
+            for (e, s), twice in failures
+        ]
+        return sorted(events, key=lambda failure: (failure.published_at, failure.subscriber))
+
+    def record_hops(self, event: str, hops: int) -> None:
+        if hops > len(self.names):
+            self.looping_events.add(event)

@@ -1,0 +1,326 @@
+"""The link layer below a protocol node: neighbour discovery by heartbeats, and stop-and-wait ARQ.
+
+The papers do not say how a broker learns that a neighbour joined or left. Here each message carries
+the time at which its link was opened. A later time announces a new link, and messages of an earlier
+link are not acknowledged. A neighbour has left if its heartbeat names another next hop. A heartbeat
+also lists the sender's neighbours, so a node detects that it was dropped.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import replace
+from itertools import count
+from random import Random
+from typing import Any, Protocol
+
+from roamcheck.nodes.interface import LATER, Close, Note, Open
+from roamcheck.nodes.outcomes import parse_outcomes
+from roamcheck.spec.heartbeats import Heartbeat, Member, Station
+from roamcheck.spec.messages import Rep
+from roamcheck.spec.pubsub import ANEW, BrokerNode, Party, SubscriberNode
+from roamcheck.spec.readings import Readings
+from roamcheck.spec.state import Owed
+
+from .frames import EVENT_CARRIERS, Ack, Beacon, Data, after_hop
+from .parameters import RadioParameters
+
+BROADCAST = "*"
+
+
+class Environment(Protocol):
+    """The clock, radio and statistics that a mote uses."""
+
+    world: RadioParameters
+    now: float
+    rng: Random
+
+    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+        """Call `callback` after a delay in simulated time."""
+
+    def send(self, name: str, to: str | None, payload: Any) -> None:
+        """Transmit a frame. If `to` is None, broadcast it."""
+
+    def is_in_range(self, first: str, second: str) -> bool:
+        """Return whether the signal is strong enough for a link, in both directions."""
+
+    def expect_delivery(self, subscriber: str, event: str) -> None:
+        """Record that the subscriber should receive the event."""
+
+    def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
+        """Record that the subscriber received the event."""
+
+    def record_attachment(self, node: str, to: str | None) -> None:
+        """Record a node's new next hop, or None if it became a leader."""
+
+    def record_hops(self, event: str, hops: int) -> None:
+        """Record how far an event has travelled, to detect routing loops."""
+
+
+class Mote:
+    """A protocol node together with its link layer."""
+
+    def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
+        self.name, self.node, self.env = name, node, env
+        self.unacknowledged: dict[str, deque[Data]] = {}  # by receiver
+        self.attempts: dict[str, int] = {}
+        self.sequence, self.last_received = count(1), dict[str, int]()
+        self.link_epochs: dict[str, float] = {}  # when its links were opened
+        self.migrations = 0
+        self.silence_timeout = env.world.misses * env.world.period
+
+    # ---- Messages --------------------------------------------------------------------------------
+
+    def handle(self, event: str, *arguments: Any) -> None:
+        """Call the node's handler for `event`, and send what it returns."""
+        result = getattr(self.node, event)(*arguments)
+        ((self.node, sends),) = parse_outcomes(result, self.node, event)
+        for send in sends:
+            self.dispatch(send)
+
+    def dispatch(self, send: Any) -> None:
+        """Route one output of a handler. A message without a link returns to the node."""
+        if isinstance(send, Note):
+            if isinstance(send.word, Owed):
+                self.env.expect_delivery(send.to, send.word.event)
+        elif self.node.linked(send[0]):
+            self.enqueue(*send)
+        else:
+            self.handle("returned", *send)
+
+    def enqueue(self, to: str, message: Any) -> None:
+        """Queue a message for in-order delivery, with retransmission until it is acknowledged.
+
+        By default, REP and publishers' messages are transmitted only once.
+        """
+        data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0))
+        queue = self.unacknowledged.setdefault(to, deque())
+        queue.append(data)
+        if len(queue) == 1:
+            self.send_first(to)
+
+    wants_acks = True
+
+    def needs_ack(self, message: Any) -> bool:
+        """Return whether the receiver of `message` acknowledges it."""
+        return bool(self.env.world.replay_acks) or not isinstance(message, Rep)
+
+    def send_first(self, to: str) -> None:
+        """Transmit or retransmit the first queued message."""
+        self.attempts[to] = self.attempts.get(to, 0) + 1
+        self.env.send(self.name, to, self.unacknowledged[to][0])
+
+    def on_transmitted(self, to: str, payload: Any) -> None:
+        """Start the acknowledgement timer, or go on to the next message if none is expected."""
+        if (
+            isinstance(payload, Data)
+            and self.unacknowledged.get(to)
+            and self.unacknowledged[to][0] is payload
+        ):
+            if not (self.wants_acks and self.needs_ack(payload.message)):
+                self.send_next(to)
+            else:
+                timeout = self.env.rng.uniform(0.5, 1.5) * self.env.world.patience
+                self.env.schedule(timeout, self.on_ack_timeout, to, payload, self.attempts[to])
+
+    def send_next(self, to: str) -> None:
+        """Drop the first queued message, and transmit the next."""
+        self.unacknowledged[to].popleft()
+        self.attempts[to] = 0
+        if self.unacknowledged[to]:
+            self.send_first(to)
+
+    def on_ack_timeout(self, to: str, payload: Data, attempts: int) -> None:
+        """Retransmit or disconnect, unless the frame has been acknowledged meanwhile."""
+        queue = self.unacknowledged.get(to)
+        if queue and queue[0] is payload and self.attempts[to] == attempts:
+            if attempts < self.env.world.tries:
+                self.send_first(to)
+            else:
+                self.disconnect(to)
+
+    def disconnect(self, to: str) -> None:
+        """Take the link down, and return its unacknowledged messages to the node."""
+        undelivered, self.attempts[to] = self.unacknowledged.pop(to, deque()), 0
+        if self.node.linked(to):
+            self.handle("link_down", to)
+        for data in undelivered:
+            self.handle("returned", to, data.message)
+
+    def on_frame(self, sender: str, payload: Any) -> None:
+        if isinstance(payload, Beacon):
+            if self.node.linked(sender) or self.env.is_in_range(self.name, sender):
+                self.on_beacon(sender, payload)
+        elif isinstance(payload, Ack):
+            queue = self.unacknowledged.get(sender)
+            if queue and queue[0].sequence == payload.sequence:
+                self.send_next(sender)
+        else:
+            self.on_data(sender, payload)
+
+    def on_data(self, sender: str, data: Data) -> None:
+        """Acknowledge a data frame and deliver its message, unless it is stale or a duplicate."""
+        if not self.accept_link(sender, data.link_epoch):
+            return
+        if self.needs_ack(data.message):
+            self.env.send(self.name, sender, Ack(data.sequence))
+        if data.sequence <= self.last_received.get(sender, 0):
+            return
+        self.last_received[sender] = data.sequence
+        message = data.message
+        if isinstance(message, EVENT_CARRIERS):
+            message = after_hop(message)
+            event, hops = str(message.event), message.event.hops
+            self.env.record_hops(event, hops)
+            if getattr(message, "to", None) == self.name or isinstance(self.node, SubscriberNode):
+                self.env.record_delivery(self.name, event, hops)
+        self.handle("receive", sender, message)
+
+    def is_dropped_by(self, other: str, payload: Beacon) -> bool:
+        """Return whether a linked neighbour's beacon no longer lists this node."""
+        is_known = self.name in payload.neighbours or self.unacknowledged.get(other)
+        return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
+
+    joined_at = last_heard = 0.0  # both refer to the next hop, or a client's broker
+
+    def keeps_next_hop(self, hop: str | None, sender: str) -> bool:
+        """Return whether to ignore another broker's beacon, as the next hop was heard recently.
+
+        A beacon from the next hop itself updates `last_heard`.
+        """
+        if sender == hop:
+            self.last_heard = self.env.now
+            return False
+        is_linked = hop is not None and self.node.linked(hop)
+        return is_linked and self.env.now - self.last_heard < self.silence_timeout
+
+    def accept_link(self, sender: str, epoch: float) -> bool:
+        """Return whether `epoch` identifies the current link. A later epoch replaces the link."""
+        if epoch > self.link_epochs.get(sender, 0.0):
+            if self.node.linked(sender):
+                self.disconnect(sender)
+            self.link_epochs[sender] = epoch
+            self.handle("link_up", sender)
+        return epoch == self.link_epochs.get(sender) and self.node.linked(sender)
+
+    def on_beacon(self, sender: str, payload: Beacon) -> None:
+        """Handle a heartbeat. By default it is ignored."""
+
+
+class BrokerMote(Mote):
+    """A broker that runs the heartbeat overlay protocol."""
+
+    node: BrokerNode
+
+    def __init__(self, name: str, node: BrokerNode, env: Environment, readings: Readings) -> None:
+        super().__init__(name, node, env)
+        member = Member(name, name, None, 0)  # type: ignore[arg-type]
+        self.station = Station(member, env.world.misses, readings, hears=(BROADCAST,))
+        self.timer = ""
+
+    def update_timer(self) -> None:
+        """Start the overlay's single timer if it has changed."""
+        ((name, periods),) = self.station.timers().items()
+        if name != self.timer:
+            self.timer = name
+            self.env.schedule(periods * self.env.world.period, self.on_timer, name)
+
+    def on_timer(self, name: str) -> None:
+        if name == self.timer:
+            self.apply_overlay(self.station.timeout(name))
+
+    def apply_overlay(self, result: Any) -> None:
+        """Apply an overlay handler's result: change the broker's links and broadcast heartbeats."""
+        before = self.station.member
+        ((station, sends),) = parse_outcomes(result, self.station, "overlay")
+        hop = station.member.hop
+        if hop is None and before.hop is not None:
+            self.env.record_attachment(self.name, None)
+        self.station = replace(station, hears=(BROADCAST,) if hop is None else (BROADCAST, hop))
+        for send in sends:
+            if isinstance(send, Close) and self.node.linked(send.other):
+                self.disconnect(send.other)
+            elif isinstance(send, Open):
+                self.migrations += 1
+                self.joined_at = self.last_heard = self.link_epochs[send.other] = self.env.now
+                self.env.record_attachment(self.name, send.other)
+                self.handle("opened", send.other, before.hop or before.last)
+            elif isinstance(send, tuple) and send[0] == BROADCAST:
+                is_relayed = send[1].leader != self.name
+                delay = self.env.rng.uniform(0, self.env.world.spreads) if is_relayed else 0.0
+                self.env.schedule(delay, self.broadcast_beacon, send[1], hop)
+        self.update_timer()
+
+    def broadcast_beacon(self, beat: Heartbeat, hop: str | None) -> None:
+        state = self.node.own
+        neighbours = (*state.neighbours, *state.subscribers, *state.publishers)
+        self.env.send(self.name, None, Beacon(beat, hop, neighbours))
+
+    def on_beacon(self, sender: str, payload: Beacon) -> None:
+        next_hop = self.station.member.hop
+        if sender == next_hop and self.is_dropped_by(sender, payload):
+            self.disconnect(sender)
+        if payload.hop != self.name and sender != next_hop and self.node.linked(sender):
+            self.disconnect(sender)  # it has chosen another next hop
+        has_same_leader = payload.beat.leader == self.station.member.leader
+        if self.keeps_next_hop(next_hop, sender) and has_same_leader:
+            return
+        result = self.station.receive(sender, payload.beat)
+        if result is LATER:
+            self.env.schedule(self.env.world.period / 2, self.on_deferred_beacon, sender, payload)
+        elif result is not None:
+            self.apply_overlay(result)
+
+    def on_deferred_beacon(self, sender: str, payload: Beacon) -> None:
+        """Accept a deferred beacon if the next hop has not relayed its round by now."""
+        if self.station.member.newest < payload.beat.round:
+            self.station = replace(self.station, member=replace(self.station.member, missed=1))
+            self.on_beacon(sender, payload)
+
+    def disconnect(self, to: str) -> None:
+        if to == self.station.member.hop:
+            self.station = replace(self.station, joined=False)
+        super().disconnect(to)
+
+
+class ClientMote(Mote):
+    """A subscriber or publisher that attaches to the first broker that it hears."""
+
+    def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
+        super().__init__(name, node, env)
+        self.member = Member(name, name, None, 0)  # type: ignore[arg-type]
+        self.wants_acks = isinstance(node, SubscriberNode) or bool(env.world.publisher_acks)
+        self.last_beacon = 0.0  # when it last accepted a heartbeat
+        self.buffered: list[str] = []  # events published while detached
+
+    def on_beacon(self, sender: str, payload: Beacon) -> None:
+        member, beat = self.member, payload.beat
+        if self.keeps_next_hop(member.hop, sender):
+            return
+        better = member.hop is None or member.prefers(beat)
+        silent = self.env.now - self.last_beacon > self.silence_timeout
+        if not (better or silent or (beat.leader == member.leader and beat.round > member.newest)):
+            return
+        self.member = member.follows(beat, sender)  # type: ignore[arg-type]
+        self.last_beacon = self.env.now
+        if isinstance(self.node, SubscriberNode) and self.is_dropped_by(sender, payload):
+            self.disconnect(sender)
+        if not self.node.linked(sender):
+            previous = member.hop
+            if previous is not None and self.node.linked(previous):
+                self.disconnect(previous)
+            self.migrations += sender != previous
+            self.joined_at = self.last_heard = self.link_epochs[sender] = self.env.now
+            self.env.record_attachment(self.name, sender)
+            declines_replay = self.node.family.rules.readings.replay == "unwanted"
+            self.handle("opened", sender, ANEW if declines_replay else previous)
+            buffered, self.buffered = self.buffered, []
+            for event in buffered:
+                self.publish(event)
+
+    def publish(self, event: str) -> None:
+        """Hand an event to the broker, or keep it until there is one."""
+        if self.node.own.attached:
+            self.handle("receive", None, event)
+        else:
+            self.buffered.append(event)

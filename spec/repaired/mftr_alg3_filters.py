@@ -1,0 +1,148 @@
+"""MFTR Algorithm 3: filter sets, versioned by the subscriber's sequence number (lines 33–71).
+
+33  when receive MIG numbered t from s:
+34    send FILTERS(F(s)) to s
+35    turn(s, s, t)
+36  when receive SUB(f)/UNS(f) numbered t from s:
+37    turn(s, s, t)
+38    t0 := T(s)
+39    add/remove f
+40    T(s) := t
+41    send SUB/UNS(f, s, t, t0) to all N
+42  when receive SUB/UNS(f, s, t, t0) from z:
+43    if t0 = 0:
+44        claim(s, z)
+45    if t > T(s):
+46        if t0 ≠ T(s):
+47            send BQUERY(s, T(s)) to z
+48        else:
+49            add/remove f
+50            T(s) := t
+51            send it to N \\ {z}
+52            if home:
+53                send FILTERS(F(s)) to s
+54  when receive BSUB(s, F, t, c) from z:
+55    if c:
+56        claim(s, z)
+57    else if s is unknown:
+58        P(s) := lost
+59    if t > T(s):
+60        new := (T(s) = 0)
+61        F(s) := F
+62        T(s) := t
+63        send BSUB(s, F, t, claim = new) to N \\ {z}
+64        if home:
+65            send FILTERS(F) to s
+66  when receive BQUERY(s, t) from z:
+67    if T(s) > t:
+68        sendFilters(s, z, no claim)
+69  sendFilters(s, z, c):
+70    F := F(s); t := T(s)
+71    send BSUB(s, F, t, c) to z
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from roamcheck.spec.messages import (
+    LOST,
+    BqueryNumber,
+    BrokerId,
+    BsubClaim,
+    Filters,
+    Mig,
+    Sub,
+    SubscriberId,
+    SubSince,
+    Uns,
+    UnsSince,
+)
+from roamcheck.spec.rules import Reaction, Rules
+from roamcheck.spec.state import Send
+
+from .mftr_alg1_turns import claim, greeted, merge_turns, turn
+from .state import ArrowBroker
+
+NOT_MODELLED: dict[str, str] = {}
+
+
+def on_mig(i: ArrowBroker, s: SubscriberId, m: Mig, rules: Rules) -> Reaction:  # l.33
+    """Handle MIG from s: send FILTERS and become its home broker (lines 33–35)."""
+    sends = [Send(s, Filters(i.filters(s)))]  # l.34
+    i, turns = turn(i, s, s, m.t)  # l.35
+    return Reaction(i, (*sends, *turns))
+
+
+def on_change_of_subscriber(  # l.36
+    i: ArrowBroker, s: SubscriberId, m: Sub | Uns, rules: Rules
+) -> Reaction:
+    """Handle SUB or UNS from s: apply it and flood it with its base version (lines 36–41)."""
+    i, turns = turn(i, s, s, m.t)  # l.37
+    base = i.number(s)  # l.38
+    since: SubSince | UnsSince = (SubSince if isinstance(m, Sub) else UnsSince)(
+        m.filter, s, m.t, base
+    )
+    i = apply_change(i, since)  # l.39
+    i = i.with_stamp(s, m.t)  # l.40
+    flooded = [Send(b, since) for b in greeted(i)]  # l.41
+    return Reaction(i, (*turns, *flooded))
+
+
+def on_change(  # l.42
+    i: ArrowBroker, z: BrokerId, m: SubSince | UnsSince, rules: Rules
+) -> Reaction:
+    """Handle a broker's SUB or UNS: apply it, or query if the base differs (lines 42–53)."""
+    s, sends = m.subscriber, list[Send]()
+    if m.base == 0:  # l.43
+        i, turns = claim(i, s, z)  # l.44
+        sends += turns
+    if m.t > i.number(s):  # l.45
+        if m.base != i.number(s):  # l.46
+            sends.append(Send(z, BqueryNumber(s, i.number(s))))  # l.47
+        else:  # l.48
+            i = apply_change(i, m)  # l.49
+            i = i.with_stamp(s, m.t)  # l.50
+            sends += [Send(b, m) for b in greeted(i) if b != z]  # l.51
+            if i.is_home(s):  # l.52
+                sends.append(Send(s, Filters(i.filters(s))))  # l.53
+    return Reaction(i, merge_turns(sends))
+
+
+def on_bsub(i: ArrowBroker, z: BrokerId, m: BsubClaim, rules: Rules) -> Reaction:  # l.54
+    """Handle BSUB(s, F, t, c): apply a claim, then adopt and flood newer filters (lines 54–65)."""
+    s, sends = m.subscriber, list[Send]()
+    if m.claim:  # l.55
+        i, turns = claim(i, s, z)  # l.56
+        sends += turns
+    elif i.direction(s) is None:  # l.57
+        i = i.with_direction(s, LOST)  # l.58
+    if m.t > i.number(s):  # l.59
+        new = i.number(s) == 0  # l.60
+        i = i.with_filters(s, m.filters)  # l.61
+        i = i.with_stamp(s, m.t)  # l.62
+        sends += [Send(b, replace(m, claim=new)) for b in greeted(i) if b != z]  # l.63
+        if i.is_home(s):  # l.64
+            sends.append(Send(s, Filters(i.filters(s))))  # l.65
+    return Reaction(i, merge_turns(sends))
+
+
+def on_bquery(i: ArrowBroker, z: BrokerId, m: BqueryNumber, rules: Rules) -> Reaction:  # l.66
+    """Handle BQUERY(s, t): reply with BSUB if the local version is newer (lines 66–68)."""
+    if i.number(m.subscriber) > m.t:  # l.67
+        return Reaction(i, (send_filters(i, m.subscriber, z, False),))  # l.68
+    return Reaction(i)
+
+
+def send_filters(i: ArrowBroker, s: SubscriberId, z: BrokerId, c: bool) -> Send:  # l.69
+    """Build a BSUB to z with all filters of s; `c` makes it a claim (lines 69–71)."""
+    F, t = i.filters(s), i.number(s)  # l.70
+    return Send(z, BsubClaim(s, F, t, c))  # l.71
+
+
+def apply_change(i: ArrowBroker, m: SubSince | UnsSince) -> ArrowBroker:
+    """Add (SUB) or remove (UNS) the message's filter."""
+    filters = set(i.filters(m.subscriber))
+    return i.with_filters(
+        m.subscriber, filters | {m.filter} if isinstance(m, SubSince) else filters - {m.filter}
+    )

@@ -1,0 +1,158 @@
+"""Drive trace pages and the explorer in Chromium with keys and clicks."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from test_pages import hostile_page
+
+from roamcheck import check, load, replay
+from roamcheck.app.pages import export
+from roamcheck.app.pages.server import serve
+from roamcheck.checker.storage.files import write_text
+from support.fault_traces import eventful_trace
+
+CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
+playwright = pytest.importorskip("playwright.sync_api", reason="playwright is not installed")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(CHROMIUM is None, reason="no Chromium is on the path"),
+]
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Any]:
+    with playwright.sync_playwright() as driver:
+        chromium = driver.chromium.launch(executable_path=CHROMIUM)
+        yield chromium
+        chromium.close()
+
+
+@pytest.fixture
+def tab(browser: Any) -> Iterator[Any]:
+    """Yield a tab, and assert afterwards that it made no external request and logged nothing."""
+    tab = browser.new_page(viewport={"width": 1400, "height": 900})
+    console_output, requests = [], []
+    tab.on("console", lambda message: console_output.append(message.text))
+    tab.on("pageerror", lambda error: console_output.append(str(error)))
+    tab.on("dialog", lambda dialog: console_output.append(dialog.message))
+    tab.on("request", lambda request: requests.append(request.url))
+    yield tab
+    assert console_output == []
+    assert [url for url in requests if not url.startswith(("file:", "data:", "http://127."))] == []
+    tab.close()
+
+
+@pytest.fixture(scope="module")
+def trace_url(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """Return the URL of the page for the `delivered` counterexample of child-above-parent."""
+    result = check(load("child-above-parent", world="ideal"), properties="delivered")
+    trace = tmp_path_factory.mktemp("page") / "trace.jsonl"
+    result.traces["delivered"].save(trace)
+    written = trace.with_suffix(".html")
+    write_text(written, export.render(replay(trace), "html", trace))
+    return written.as_uri()
+
+
+def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> None:
+    tab.goto(trace_url)
+    assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
+    assert tab.locator(".wide .m .cross").count() == 2
+    trees = set()
+    for key in ["Home", *["ArrowRight"] * 6, *["ArrowLeft"] * 3]:
+        tab.keyboard.press(key)
+        label = tab.locator("#net svg").get_attribute("aria-label")
+        trees.add(re.sub(r", s1.*", "", label))
+    assert tab.locator("#where").inner_text() == "3 of 6"
+    assert len(trees) == 3
+
+
+def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: str) -> None:
+    tab.goto(trace_url)
+    tab.locator('.heads [data-node="b4"]').click()
+    assert tab.locator("#more h2").inner_text() == "b4 after step 6"
+    assert tab.locator("#more ins").count() > 0
+    tab.locator(".wide text", has_text="PUB e1 returned").click()
+    assert "was returned" in tab.locator("#more").inner_text()
+    tab.locator('#more button[data-step="5"]').click()
+    assert tab.locator("#where").inner_text() == "5 of 6"
+    tab.locator('ol button[data-step="6"]').click()
+    tab.locator("#now details summary").click()
+    assert "TR19 Alg. 6" in tab.locator("#now pre").inner_text()
+    tab.keyboard.press("Escape")
+    assert tab.locator("#more").inner_text() == ""
+
+
+def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:
+    write_text(tmp_path / "page.html", hostile_page())
+    tab.goto((tmp_path / "page.html").as_uri())
+    tab.locator(".heads button").first.click()
+    tab.keyboard.press("ArrowLeft")
+    assert "<script>alert(1)</script>" in tab.locator("#more h2").inner_text()
+
+
+@pytest.fixture
+def served() -> Iterator[str]:
+    result = check(load("child-above-parent", world="ideal"), properties="delivered")
+    server, address = serve(result, 0)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    yield address
+    server.shutdown()
+    server.server_close()
+
+
+def test_clicking_successor_steps_in_the_explorer_reaches_a_violation(
+    tab: Any, served: str
+) -> None:
+    tab.goto(served)
+    for step in (
+        "b4 moves to b1",
+        "p1 publishes e1",
+        "b1 receives PUB e1",
+        "b1 receives BMIG s1",
+        "b3 moves to b4",
+        "b4 receives BMIG s1",
+    ):
+        assert tab.locator("h1.bad").count() == 0
+        with tab.expect_navigation():
+            tab.locator(".coming a", has_text=step).click()
+    assert tab.locator("h1").inner_text() == "Event e1 never reaches subscriber s1."
+    with tab.expect_navigation():
+        tab.get_by_text("undo the last step").click()
+    assert tab.locator("h1.bad").count() == 0
+    with tab.expect_navigation():
+        tab.get_by_role("link", name="delivered").first.click()
+    assert tab.locator("h1.bad").count() == 1
+
+
+def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, served: str) -> None:
+    tab.goto(served)
+    tab.locator("input[name=where]").fill('"e1" in s1.received')
+    with tab.expect_navigation():
+        tab.keyboard.press("Enter")
+    assert "s1 receives e1" in tab.locator("#now").inner_text()
+    tab.locator("input[name=where]").fill("len(s1.received) > 1")
+    with tab.expect_navigation():
+        tab.keyboard.press("Enter")
+    assert "No state reachable from here" in tab.locator(".side").inner_text()
+
+
+def test_page_draws_partitions_connections_and_time(tab: Any, tmp_path: Path) -> None:
+    trace, path = eventful_trace(), tmp_path / "trace.jsonl"
+    trace.save(path)
+    write_text(tmp_path / "page.html", export.render(trace, "html", path))
+    tab.goto(f"{(tmp_path / 'page.html').as_uri()}#5")
+    assert "latency 1–5 s, tick 1 s" in tab.locator("header").inner_text()
+    assert tab.locator("#where").inner_text() == "6 of 10 · t = 3 s"
+    assert "its connection 0 to a has ended" in tab.locator("#net").inner_text()
+    marks = ("tick", "partition", "connection.live", "connection.ended")
+    assert [tab.locator(f".wide .{mark}").count() for mark in marks] == [1, 1, 4, 2]
+    tab.keyboard.press("End")
+    assert tab.locator("#net .wall").count() == 1
+    assert "late on connection 1 is held" in tab.locator("#in-flight").inner_text()

@@ -1,0 +1,342 @@
+"""Scenario enumeration is complete, free of duplicates, feasible and filtered by `--where`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import islice
+from typing import Any
+
+import networkx as nx
+import pytest
+
+from roamcheck import check, load
+from roamcheck.checker.engines import auto
+from roamcheck.checker.explorer.enumeration.constraints import PhraseError, parse_constraint
+from roamcheck.checker.explorer.enumeration.generator import (
+    ScenarioEncoding,
+    enumerate_scenarios,
+    estimate,
+    is_satisfiable,
+    overlays,
+)
+from roamcheck.checker.explorer.enumeration.space import (
+    CLIENT_MOVE,
+    DURABLE,
+    LINK_DOWN,
+    MERGE,
+    MIGRATE,
+    NONE,
+    PUBLISHER_MOVE,
+    VOLATILE,
+    Bounds,
+    BoundsError,
+    Candidate,
+    Size,
+    is_feasible,
+    to_scenario,
+)
+from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.model.interface import Predicate, Property, PropertyKind
+from roamcheck.model.scenario import parse_scenario, to_toml
+from roamcheck.nodes.violation import Violation
+from support import brute_force
+from support.ideal_world import ideal_config
+
+# One worker runs these tests, so that they share the expensive fixtures.
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("enumeration")]
+
+
+@pytest.mark.parametrize(
+    ("rooted", "counts"),
+    [(True, [1, 1, 2, 4, 9, 20, 48, 115]), (False, [1, 1, 1, 2, 3, 6, 11, 23])],
+)
+def test_number_of_enumerated_topologies_matches_known_tree_counts(
+    rooted: bool, counts: list[int]
+) -> None:
+    """OEIS A000081 and A000055."""
+    assert [sum(1 for _ in overlays(n, 1, rooted)) for n in range(1, 9)] == counts
+
+
+@pytest.mark.parametrize("components", [1, 2, 3])
+def test_number_of_forest_topologies_matches_brute_force(components: int) -> None:
+    graphs = []
+    for parents in brute_force.forests(4, components):
+        graph = brute_force.as_graph(
+            Candidate(Size(4, components, 0, 0, 0, 0, 0), parents, (), (), (), (), ())
+        )
+        if not any(
+            nx.is_isomorphic(graph, other, **brute_force.LABEL_MATCHERS) for other in graphs
+        ):
+            graphs.append(graph)
+    assert sum(1 for _ in overlays(4, components)) == len(graphs)
+
+
+ALL_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
+BOUNDS = [
+    Bounds((Size(1),), ALL_KINDS),
+    Bounds((Size(2), Size(2, 2)), ALL_KINDS),
+    Bounds((Size(3),), ALL_KINDS),
+    Bounds((Size(2, subscribers=2),), (CLIENT_MOVE, LINK_DOWN)),
+    Bounds((Size(2, filters=2),), (CLIENT_MOVE, DURABLE)),
+    Bounds((Size(2, publishers=2, events=2, moves=1),), (CLIENT_MOVE,)),
+    Bounds((Size(3, components=2, moves=1),), (MERGE, VOLATILE)),
+    Bounds((Size(2, publishers=2, events=2, moves=1),), (PUBLISHER_MOVE,)),
+    Bounds((Size(3, events=0, publishers=0, moves=2),), (LINK_DOWN, MERGE)),
+]
+LARGE_BOUNDS = [
+    Bounds((Size(3, moves=2),), (PUBLISHER_MOVE, MIGRATE), ordered=False),
+    Bounds((Size(2, moves=2),), (CLIENT_MOVE, MIGRATE, MERGE, VOLATILE)),
+    Bounds((Size(3, moves=2),), (MIGRATE,)),
+    Bounds((Size(2, moves=2),), ALL_KINDS),
+    Bounds((Size(3, moves=2),), (MIGRATE, LINK_DOWN), ordered=False),
+    Bounds((Size(4),), ALL_KINDS),
+    Bounds((Size(3, moves=2),), (MIGRATE, MERGE, LINK_DOWN)),
+    Bounds((Size(3, subscribers=2),), ALL_KINDS),
+    Bounds((Size(4, moves=2, events=0, publishers=0),), (MIGRATE, LINK_DOWN, MERGE), ordered=False),
+    Bounds((Size(5, events=0, publishers=0, moves=1),), ALL_KINDS),
+]
+
+
+@pytest.mark.parametrize("bounds", BOUNDS, ids=str)
+def test_isomorphic_scenarios_are_enumerated_once(bounds: Bounds) -> None:
+    """No two scenarios are isomorphic, and their number matches two independent counts."""
+    buckets: dict[int, list[nx.DiGraph]] = {}
+    for c in enumerate_scenarios(bounds):
+        graph = brute_force.as_graph(c)
+        bucket = buckets.setdefault(brute_force.graph_hash(graph), [])
+        assert not any(
+            nx.is_isomorphic(graph, other, **brute_force.LABEL_MATCHERS) for other in bucket
+        ), c
+        bucket.append(graph)
+    assert (
+        sum(map(len, buckets.values())) == len(brute_force.isomorphism_classes(bounds)) > 0
+    )  # by isomorphism tests
+    # by Burnside's lemma
+    assert sum(map(len, buckets.values())) == sum(
+        brute_force.burnside_count(size, bounds) for size in bounds.sizes
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=str)
+def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(bounds: Bounds) -> None:
+    test_isomorphic_scenarios_are_enumerated_once(bounds)
+
+
+def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:
+    bounds = Bounds((Size(4, 2, moves=2),), ALL_KINDS)
+    for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
+        result = check(load(to_scenario(c), world="ideal"))
+        assert not [warning for warning in result.warnings if "never fires" in warning], c
+
+
+@pytest.mark.parametrize(
+    "bounds",
+    [
+        Bounds((Size(2, moves=2),), ALL_KINDS, ordered=False),
+        Bounds((Size(3, 2),), ALL_KINDS),
+        Bounds((Size(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
+        Bounds((Size(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False),
+        Bounds(
+            (Size(3, moves=3, events=0, publishers=0),),
+            (LINK_DOWN, MERGE, MIGRATE, VOLATILE),
+            ordered=False,
+        ),
+    ],
+    ids=str,
+)
+def test_scenario_feasibility_check_matches_full_exploration(bounds: Bounds) -> None:
+    """A candidate is feasible exactly if the model reaches a state where all moves have fired."""
+    outcomes = []
+    for c in islice(brute_force.labelled(bounds.sizes[0], bounds), 0, 60_000, 199):
+        model = ideal_config(to_scenario(c), properties=("well-formed",)).model()
+        fired = Predicate(
+            model.budget,
+            lambda values, spent=model.spent: (
+                Violation("all have fired", ()) if spent(values) else None
+            ),
+        )  # type: ignore[misc]
+        exploration = auto.explore(
+            replace(model, properties=(Property("fired", PropertyKind.EVERY_STATE, (fired,)),))
+        )
+        assert exploration.complete
+        assert isinstance(exploration.verdicts["fired"], Violated) == is_feasible(c), c
+        outcomes.append(is_feasible(c))
+    assert {*outcomes} == {True, False}
+
+
+def test_enumerated_scenarios_round_trip_through_toml() -> None:
+    for c in islice(enumerate_scenarios(Bounds((Size(3, moves=2, filters=2),))), 0, 1000, 50):
+        scenario = to_scenario(c)
+        assert parse_scenario(to_toml(scenario), where="here") == scenario
+
+
+# ---- --where -------------------------------------------------------------------------------------
+
+
+def branch(c: Candidate, b: int) -> set[int]:
+    subtree = {b}
+    for child, parent in enumerate(c.parents):
+        if parent in subtree:
+            subtree.add(child)
+    return subtree
+
+
+def movers(c: Candidate) -> list[int]:
+    return [x for kind, x, _ in c.moves if kind in (MIGRATE, MERGE)]
+
+
+def of_kind(c: Candidate, *kinds: int) -> list[int]:
+    return [k for k, action in enumerate(c.moves) if action[0] in kinds]
+
+
+PHRASE_ORACLES: dict[str, Any] = {
+    "a migration": lambda c: bool(of_kind(c, MIGRATE)),
+    "no crash": lambda c: not of_kind(c, DURABLE, VOLATILE),
+    "one client move": lambda c: len(of_kind(c, CLIENT_MOVE)) == 1,
+    "at most one move": lambda c: len(c.moves) <= 1,
+    "at least two moves": lambda c: len(c.moves) >= 2,
+    "two migrations concurrent": lambda c: (
+        len(of_kind(c, MIGRATE)) == 2 and (0, 1) not in c.before and (1, 0) not in c.before
+    ),
+    "a merge after a partition": lambda c: any(
+        (i, j) in c.before for i in of_kind(c, LINK_DOWN) for j in of_kind(c, MERGE)
+    ),
+    "a publication before a migration": lambda c: any(
+        (2, j) in c.before for j in of_kind(c, MIGRATE)
+    ),
+    "a crash concurrent with a publication": lambda c: any(
+        (2, j) not in c.before and (j, 2) not in c.before for j in of_kind(c, DURABLE, VOLATILE)
+    ),
+    "everything concurrent": lambda c: not c.before,
+    "everything in a row": lambda c: len(c.before) == 3,
+    "the moving broker has a child": lambda c: any(len(branch(c, b)) > 1 for b in movers(c)),
+    "the moving broker has no child": lambda c: any(len(branch(c, b)) == 1 for b in movers(c)),
+    "the moving broker is next to the leader": lambda c: any(c.parents[b] == 0 for b in movers(c)),
+    "the same broker moves twice": lambda c: len(movers(c)) == 2 and len({*movers(c)}) == 1,
+    "publisher inside the moving branch": lambda c: any(
+        c.publishers[0] in branch(c, b) for b in movers(c)
+    ),
+    "subscriber outside the moving branch": lambda c: any(
+        c.subscribers[0][0] not in branch(c, b) for b in movers(c)
+    ),
+    "the subscriber at the leader": lambda c: c.parents[c.subscribers[0][0]] == NONE,
+    "a publisher at a leaf": lambda c: c.publishers[0] not in c.parents,
+    "publisher at the moving broker": lambda c: c.publishers[0] in movers(c),
+    "publisher and subscriber at the same broker": lambda c: c.publishers[0] == c.subscribers[0][0],
+    "publisher and subscriber at different brokers": lambda c: (
+        c.publishers[0] != c.subscribers[0][0]
+    ),
+    "the subscriber returns": lambda c: any(
+        c.moves[k][2] == c.subscribers[0][0] for k in of_kind(c, CLIENT_MOVE)
+    ),
+    "an event matches": lambda c: True,
+    "not a migration and (a merge or a crash)": lambda c: (
+        not of_kind(c, MIGRATE) and bool(of_kind(c, MERGE, DURABLE, VOLATILE))
+    ),
+}
+
+
+THREE_BROKERS = Bounds((Size(3, moves=2),), (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE))
+
+
+@pytest.fixture(scope="module")
+def migrations() -> list[Candidate]:
+    return [*enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (MIGRATE,)))]
+
+
+@pytest.fixture(scope="module")
+def samples(migrations: list[Candidate]) -> list[Candidate]:
+    """Return a few candidates per kind of move, including the rare merges after a partition."""
+    merges = enumerate_scenarios(
+        Bounds(THREE_BROKERS.sizes, (LINK_DOWN, MERGE)),
+        (parse_constraint("a merge after a partition"),),
+    )
+    others = islice(
+        enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (CLIENT_MOVE, LINK_DOWN, DURABLE))),
+        0,
+        2000,
+        10,
+    )
+    return [*migrations[::9], *islice(merges, 0, 90, 9), *others]
+
+
+@pytest.mark.parametrize("phrase", PHRASE_ORACLES)
+def test_where_filter_on_scenarios_matches_an_equivalent_python_predicate(
+    phrase: str, samples: list[Candidate]
+) -> None:
+    problems = {
+        parents: ScenarioEncoding(
+            THREE_BROKERS, THREE_BROKERS.sizes[0], parents, (parse_constraint(phrase),)
+        )
+        for parents in {c.parents for c in samples}
+    }
+    for problem in problems.values():
+        problem.add_constraints()
+    satisfied = [
+        is_satisfiable(problems[c.parents].solver, literals(problems[c.parents], c))
+        for c in samples
+    ]
+    assert satisfied == [PHRASE_ORACLES[phrase](c) for c in samples]
+    assert any(satisfied) or phrase == "at most one move"
+
+
+def literals(problem: ScenarioEncoding, c: Candidate) -> list[Any]:
+    """Return the Z3 literals that encode the candidate."""
+    order = {
+        (i, j): 1 if (i, j) in c.before else -1 if (j, i) in c.before else 0
+        for i, j in problem.order
+    }
+    chosen = zip(
+        (*problem.subscribers, *problem.publishers, *problem.events, *problem.moves),
+        (*c.subscribers, *c.publishers, *c.events, *c.moves),
+        strict=True,
+    )
+    return [
+        *(choice[value] for choice, value in chosen),
+        *(problem.order[pair][direction] for pair, direction in order.items()),
+    ]
+
+
+def test_where_filter_keeps_exactly_the_matching_scenarios(migrations: list[Candidate]) -> None:
+    phrase = "two migrations concurrent"
+    expected = [c for c in migrations if PHRASE_ORACLES[phrase](c)]
+    assert (
+        [*enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (MIGRATE,)), (parse_constraint(phrase),))]
+        == expected
+        != []
+    )
+
+
+@pytest.mark.parametrize(
+    "phrase", ["a comet", "a migration and", "(a merge", "a migration nearby", ""]
+)
+def test_malformed_where_expression_is_rejected(phrase: str) -> None:
+    with pytest.raises(PhraseError, match="--where"):
+        parse_constraint(phrase)
+
+
+def test_contradictory_constraints_yield_no_scenarios() -> None:
+    both = (parse_constraint("no move"), parse_constraint("a migration"))
+    assert not [*enumerate_scenarios(Bounds((Size(3),)), both)]
+    assert estimate(Bounds((Size(3),)), both) == 0
+
+
+def test_scenario_count_estimate_stops_at_limit() -> None:
+    """Oversized bounds must be rejected quickly, however many overlays they allow."""
+    bounds = Bounds((Size(4),))
+    assert 0 < estimate(bounds, limit=1) < estimate(bounds)
+
+
+@pytest.mark.parametrize(
+    ("make", "message"),
+    [
+        (lambda: Bounds((Size(2, components=3),)), "cannot form 3 components"),
+        (lambda: Bounds((Size(2, publishers=2),)), "each publisher needs an event"),
+        (lambda: Bounds((Size(2, filters=4),)), "--filters must be at most .*, got 4"),
+        (lambda: Bounds((Size(2),), rooted=False), "depend on the leader"),
+    ],
+)
+def test_scenario_enumeration_rejects_inconsistent_bounds(make: Any, message: str) -> None:
+    with pytest.raises(BoundsError, match=message):
+        make()

@@ -1,0 +1,150 @@
+"""The guards leave ordinary code, and the process around it, alone."""
+
+import cProfile
+import gc
+import sys
+from contextlib import suppress
+
+import pytest
+
+from roamcheck import ModelError, Network, Node, Tell, check, replay
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.values.references import References
+from support.class_nodes import Program
+
+# The module's text, and the handler's.
+ORDINARY = [
+    ("LOG = logging.getLogger('x')", "LOG.error('%s', m, stack_info=True)"),
+    ("", "warnings.warn('old')"),
+    ("from sys import stderr", "print(m, file=stderr)"),
+    ("import rich", "rich.print({m: 1})"),
+    ("from rich.console import Console; OUT = Console()", "OUT.log(m)"),
+    ("import numpy; X = numpy.arange(3)", "assert numpy.median(X) == 1"),
+    ("import pytest", "with pytest.raises(KeyError): {}[m]"),
+    ("", "import colorsys"),
+    ("", "import helper; assert vars(self).setdefault('x', helper.MARK) is helper.MARK"),
+    ("helper = None", "global helper; import helper"),
+    ("import helper", "__import__('plugin'); assert helper.PLUGINS"),
+    ("", "try: import not_installed\nexcept ImportError: pass"),
+    ("X = re.compile('a'); P = pathlib.PurePath('a/b')", "X.match(str(P)); re.match(m, m)"),
+    ("Mode = enum.Flag('Mode', 'R W X')", "self.x = ~Mode.R | Mode.W"),
+    ("class C: pass", "copy.deepcopy([C(), random.Random(1)])"),
+    ("class C:\n    @functools.cached_property\n    def k(self): return 1\nX = C()", "X.k"),
+    ("@functools.singledispatch\ndef f(m): pass", "f(m)"),
+    ("X = []", "X.append(m); X.pop()"),
+    ("", "time.strftime('%Y', time.gmtime(0)); io.BytesIO().read()"),
+    ("", "datetime.datetime.strptime('2000', '%Y')"),
+]
+received = []  # has the name of an attribute, but only a property uses it
+
+
+class Collector(Node):
+    def __init__(self):
+        self.received = []
+
+    def receive(self, sender, message):
+        assert message not in self.received  # rewritten by pytest
+        self.received.append(message)
+
+
+@pytest.mark.integration
+@pytest.mark.filterwarnings("ignore:old")
+@pytest.mark.parametrize(("module", "receive"), ORDINARY)
+def test_ordinary_code_is_accepted_silently(module, receive, tmp_path):
+    (tmp_path / "helper.py").write_text("import time\nMARK, PLUGINS, T = object(), [], time.time()")
+    (tmp_path / "plugin.py").write_text("import helper\nhelper.PLUGINS.append(1)")
+    result = Program("", receive, module=module).check(tmp_path)
+    assert result.ok, result
+    assert not result.warnings
+
+
+@pytest.mark.parametrize("name", ["helper.CACHE", "case.ALIAS", "ALIAS", "helper"])
+def test_harmless_covers_an_object_under_any_name_and_nothing_else(name, tmp_path):
+    (tmp_path / "helper.py").write_text("CACHE = {'k': []}")
+    module = "from helper import CACHE as ALIAS\nALIASES = []"
+    parts = {"module": module, "options": f"harmless=[{name!r}]"}
+    assert Program("", "ALIAS['k'].append(m)", **parts).check(tmp_path).ok
+    with pytest.raises(ModelError, match="ALIASES"):
+        Program("", "ALIAS['k'].append(m); ALIASES.append(m)", **parts).check(tmp_path)
+
+
+def test_trace_replays_after_a_harmless_cache_has_filled(tmp_path):
+    cell = {"__name__": "__main__"}
+    receive = "self.x = CACHE.setdefault(m, [m])"
+    exec(
+        Program("", receive, "assert False", "CACHE = {}", options="harmless=['CACHE']").source(),
+        cell,
+    )
+    trace = check(cell["network"]).failure.trace
+    trace.save(tmp_path / "trace.jsonl")
+    assert replay(tmp_path / "trace.jsonl", cell["network"]).length == trace.length
+
+
+def test_stubbed_clock_is_accepted_silently(tmp_path):
+    result = Program(
+        "",
+        "assert now() == functools.partial(time.time)() == self.n",
+        module="from time import time as now",
+        members="stubs = {'time.time': lambda node: node.n}",
+    ).check(tmp_path)
+    assert result.ok
+    assert not result.warnings
+
+
+def test_property_may_keep_its_own_globals():
+    def record(node):
+        received.append(node.received)
+        return True
+
+    assert check(Network({"node": Collector()}, moves=[Tell("node", 1)], always=[record])).ok
+    assert [1] in received
+
+
+def test_assertion_rewritten_by_pytest_is_a_violation():
+    result = check(Network({"node": Collector()}, moves=[[Tell("node", 1), Tell("node", 1)]]))
+    assert isinstance(result.failure.error, AssertionError)
+
+
+def test_scan_skips_what_handlers_do_not_name():
+    scan = Guards([Collector], [], References()).shared.scan
+    assert {code.co_name for code, _ in scan.code.values()} == {"__init__", "receive"}
+
+
+def test_notebook_without_a_file_is_guarded():
+    cell = {"__name__": "__main__", "Out": {}}
+    exec(Program("", "SEEN.add(m)", module="SEEN = set()").source(), cell)
+    guards = Guards([cell["Subject"]], [], References())
+    cell["Out"][1] = cell["_"] = "a result"
+    guards.verify()
+    cell["SEEN"] = [[]]
+    guards.rebase()
+    guards.verify()
+    cell["SEEN"][0].append(1)
+    with pytest.raises(ModelError, match=r"__main__\.SEEN\[0\]"):
+        guards.verify()
+
+
+@pytest.mark.parametrize("receive", ["self.x = 1", "time.time()", "1 / 0"])
+def test_previous_profile_function_is_restored(receive, tmp_path):
+    def profiler(*_):
+        pass
+
+    previous, was_collecting = sys.getprofile(), gc.isenabled()
+    sys.setprofile(profiler)
+    try:
+        with suppress(ModelError):
+            Program("", receive).check(tmp_path)
+        assert (sys.getprofile(), gc.isenabled()) == (profiler, was_collecting)
+    finally:
+        sys.setprofile(previous)
+
+
+def test_cprofile_keeps_recording():
+    def afterwards():
+        pass
+
+    guards = Guards([Collector], [], References())
+    with cProfile.Profile() as profile:
+        guards.run(lambda: guards.paused(int), pytest.fail)
+        afterwards()
+    assert afterwards.__code__ in [entry.code for entry in profile.getstats()]

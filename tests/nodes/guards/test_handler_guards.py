@@ -1,0 +1,136 @@
+"""Handlers that mutate state, never finish yielding or are never called are refused by name."""
+
+import logging
+from dataclasses import dataclass, field, make_dataclass, replace
+from functools import cache, cached_property
+from itertools import repeat
+from types import SimpleNamespace
+
+import pytest
+
+import roamcheck
+from roamcheck import Network, Tell
+from roamcheck.nodes.errors import ModelError
+
+SEEN, TABLE, STATS = set(), {"rows": [[]]}, SimpleNamespace(calls=0)
+LOG = logging.getLogger(__name__)
+total = 0
+
+
+@dataclass(frozen=True)
+class Message:
+    hops: int = 0
+
+
+def check(fields=(), **members):
+    fields = [("n", int, 0), ("log", list, field(default_factory=list, compare=False)), *fields]
+    members = {"receive": lambda self, sender, message: None, **members}
+    kind = make_dataclass("Node", fields, namespace=members, frozen=True)
+    return roamcheck.check(Network({"a": kind()}, moves=[Tell("a", Message())]))
+
+
+def count_globally(self, sender, message):
+    global total
+    total += 1
+
+
+def count_in_class(self, sender, message):
+    type(self).calls = 1
+
+
+def count_in_object(self, sender, message):
+    STATS.calls += 1
+
+
+def counting_closure():
+    calls = 0
+
+    def receive(self, sender, message):
+        nonlocal calls
+        calls += 1
+
+    return receive
+
+
+@pytest.mark.parametrize(
+    ("receive", "what"),
+    [
+        (lambda self, _, m: self.log.append(m), "its node"),
+        (lambda self, _, m: object.__setattr__(self, "n", True), "its node"),
+        (lambda self, _, m: vars(self).update(extra=1), "its node"),
+        (lambda self, _, m: object.__setattr__(m, "hops", 1), "its input"),
+        (lambda self, _, m: SEEN.add(m), "SEEN"),
+        (lambda self, _, m: TABLE["rows"][0].append(m), "TABLE"),
+        (lambda self, _, m: self.shared.append(m), "Node.shared"),
+        (lambda self, _, m, seen=[]: seen.append(m), "default argument"),
+        (lambda self, _, m: count_globally(self, _, m), "total"),
+        (count_in_class, "attribute of Node"),
+        (count_in_object, "STATS"),
+        (counting_closure(), "calls"),
+    ],
+)
+def test_handler_that_mutates_state_raises_model_error(receive, what):
+    with pytest.raises(ModelError, match=rf"a\.receive\(.* mutates .*{what}"):
+        check(receive=receive, shared=[])
+
+
+def test_non_dataclass_node_that_mutates_itself_raises_model_error():
+    class Sink:
+        def __init__(self):
+            self.got = []
+
+        def receive(self, sender, message):
+            self.got.append(message)
+
+    with pytest.raises(ModelError, match="mutates its node"):
+        roamcheck.check(Network({"a": Sink()}, moves=[Tell("a", "x")]))
+
+
+def test_handler_may_read_shared_data_use_caches_and_log():
+    config, double = {"step": 1}, cache(lambda n: 2 * n)
+
+    def receive(self, sender, message):
+        LOG.debug("received")
+        return replace(self, n=double(config["step"]) + self.size)
+
+    assert check(receive=receive, size=cached_property(lambda self: 1)).stats.states == 2
+
+
+@pytest.mark.parametrize(
+    ("receive", "what"),
+    [
+        (lambda self, *_: (node for node in repeat(self)), "alternatives"),
+        (lambda self, *_: (self, repeat(("a", 1))), "sends"),
+    ],
+)
+def test_handler_that_yields_forever_raises_model_error(receive, what):
+    with pytest.raises(ModelError, match=rf"a\.receive\(.* yields more than 10,000 {what}"):
+        check(receive=receive)
+
+
+def expire(self, name):
+    return None
+
+
+@pytest.mark.parametrize(
+    ("members", "message"),
+    [
+        ({"timers": property(lambda _: {}), "timeout": expire}, "timers is a property"),
+        ({"timers": cached_property(lambda _: {}), "timeout": expire}, "timers is a property"),
+        ({"timers": {"lease": 1}, "timeout": expire}, "timers is a class attribute"),
+        ({"fields": [("timers", tuple, ())], "timeout": expire}, "timers is a field"),
+        ({"fields": [("start", object, field(default_factory=lambda: min))]}, "start is a field"),
+        ({"start": property(lambda self: (self, []))}, "start is a property"),
+        ({"link_up": property(expire)}, "link_up is a property"),
+        ({"timeout": expire}, "no timer is set"),
+        ({"on_start": expire}, "did you mean start"),
+    ],
+)
+def test_misdeclared_handler_that_would_never_run_raises_model_error(members, message):
+    with pytest.raises(ModelError, match=message):
+        check(**members)
+
+
+def test_node_data_field_may_have_the_name_of_a_handler():
+    result = check([("sent", int, 0), ("timeout", float, 1.5)], arrived=property(lambda _: True))
+    assert result.stats.states == 2

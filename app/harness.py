@@ -137,7 +137,7 @@ class ClassSubject(LiveNode):
         return has_handler(self.definition.kind, event)
 
     def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
-        before = self.checkpoint()  # the test may have changed the node since the last call
+        before = self.rewind_point()  # the test may have changed the node since the last call
         effects = self.handle(call, chooser)
         if effects is None:
             self.rewind(before, call)

@@ -105,7 +105,7 @@ class System(ABC):
     def library_hashes(self) -> dict[str, str]:
         """Return a hash of each installed package that the latest model's class nodes use."""
         return (
-            {} if self.lowering is None else library_hashes(self.lowering.nodes.handover.packages)
+            {} if self.lowering is None else library_hashes(self.lowering.nodes.findings.packages)
         )
 
     def library_inputs(self) -> dict[str, str]:

@@ -49,4 +49,4 @@ class Observations:
                 self.model.exceeded_bounds.setdefault(subject, set()).add(detail)
             else:
                 assert self.system.lowering is not None
-                self.system.lowering.nodes.handover.add_warnings([detail])
+                self.system.lowering.nodes.findings.add_warnings([detail])

@@ -180,7 +180,7 @@ def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T
         finished, result = run(script)
         results.append(result)
         picks = script + (0,) * (len(finished.widths) - len(script))
-        runs.append(Run(picks, finished.order_choices, result is None))
+        runs.append(ChoicePath(picks, finished.order_choices, result is None))
         scripts += finished.alternatives()
         if len(scripts) > MAX_RUNS:
             raise ModelError(
@@ -192,17 +192,17 @@ def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T
     return results
 
 
-class Run(NamedTuple):
+class ChoicePath(NamedTuple):
     picks: Script
     order_choices: set[int]
     defers: bool
 
 
-def may_block(runs: Sequence[Run], position: int = 0) -> bool:
+def may_block(runs: Sequence[ChoicePath], position: int = 0) -> bool:
     """Return whether some order of the sets makes the handler defer, whatever it chooses."""
     if len(runs) == 1:
         return runs[0].defers
-    branches: dict[int, list[Run]] = {}
+    branches: dict[int, list[ChoicePath]] = {}
     for run in runs:
         branches.setdefault(run.picks[position], []).append(run)
     combine = any if position in runs[0].order_choices else all

@@ -37,23 +37,23 @@ def first_option(options: Sequence[Any]) -> int:
     return 0
 
 
-class History(NamedTuple):
+class InputLog(NamedTuple):
     """The inputs of a node, as a linked list that begins with the latest."""
 
     call: HandlerCall
     script: Script
-    earlier: History | None
+    earlier: InputLog | None
     length: int
 
 
-class Checkpoint(NamedTuple):
+class RewindPoint(NamedTuple):
     """A state to which a live node can return."""
 
     node: Node
     savepoint: Savepoint
     form: Any
     timers: dict[str, Any]
-    history: History | None  # None once it has become too long
+    history: InputLog | None  # None once it has become too long
 
 
 class LiveCall(Effects):
@@ -85,7 +85,7 @@ class LiveNode:
         self.definition = definition
         self.stubs = definition.stubs if uses_stubs else nullcontext()
         self.node, self.timers = allocate(definition.kind), dict[str, Any]()
-        self.history: History | None = None
+        self.history: InputLog | None = None
         self.handle(HandlerCall(definition.name, "__init__"))
 
     def handle(self, call: HandlerCall, chooser: Chooser = first_option) -> LiveCall | None:
@@ -95,9 +95,9 @@ class LiveNode:
             return None
         self.timers, earlier = effects.timers, self.history
         if call.event == "__init__":
-            self.history = History(call, (), None, 0)
+            self.history = InputLog(call, (), None, 0)
         elif earlier is not None and earlier.length < MAX_RECORDED_INPUTS:
-            self.history = History(call, tuple(effects.script), earlier, earlier.length + 1)
+            self.history = InputLog(call, tuple(effects.script), earlier, earlier.length + 1)
         else:
             self.history = None
         return effects
@@ -128,12 +128,12 @@ class LiveNode:
         ignore = self.definition.kind.ignore
         return freeze(self.node, self.definition.references, ignore=ignore, lenient=True).form
 
-    def checkpoint(self) -> Checkpoint:
-        return Checkpoint(self.node, Savepoint(self.node), self.form(), self.timers, self.history)
+    def rewind_point(self) -> RewindPoint:
+        return RewindPoint(self.node, Savepoint(self.node), self.form(), self.timers, self.history)
 
-    def rewind(self, checkpoint: Checkpoint, undone: object) -> None:
-        """Return to a checkpoint. Raises ModelError, naming the call `undone`, if that fails."""
-        self.node, savepoint, form, self.timers, self.history = checkpoint
+    def rewind(self, rewind_point: RewindPoint, undone: object) -> None:
+        """Go back to a point. Raises ModelError, naming the call `undone`, if that fails."""
+        self.node, savepoint, form, self.timers, self.history = rewind_point
         savepoint.roll_back()
         if self.form() == form:
             return
@@ -146,7 +146,7 @@ class LiveNode:
                 " before changing it"
             )
 
-    def rerun(self, history: History) -> None:
+    def rerun(self, history: InputLog) -> None:
         """Replace the node by a new one that has handled the same inputs."""
         inputs = [history]
         while inputs[-1].earlier is not None:

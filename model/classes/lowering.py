@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Container, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cache, cached_property
 from itertools import count
@@ -11,9 +11,11 @@ from typing import Any
 
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import Move, Network, Restart, Tell
+from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.mutation import REPEATED_CALLS, SharedState
+from roamcheck.nodes.guards.holes import NO_SOURCE
+from roamcheck.nodes.guards.mutation import REPEATED_CALLS, ReachableState
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_errors
@@ -21,13 +23,38 @@ from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import MAX_PERMUTED
 
 from .calls import NodeDefinition
-from .handover import Handover
 from .merging import Merger
 from .packets import Packer
 from .table import LocalState, ReactionTable
 from .views import FRESH_COPIES, Views
 
 MANY_STATES, MANY_VARIANTS = 1_000, 5  # local states of a node, and per snapshot
+ADVICE_LENGTH = 24  # warnings of one kind end in the same words
+
+
+class Findings:
+    """What a search passes to Spark executors and to a resumed search.
+
+    These are the libraries that all processes must have, and the warnings that any has found.
+    """
+
+    def __init__(self, guards: Guards) -> None:
+        namespaces = [namespace for _, namespace in guards.shared.scan.code.values()]
+        self.packages = {top_level(str(namespace.get("__name__"))) for namespace in namespaces}
+        self.warnings: dict[str, str] = {}  # by their ending
+
+    def add_warnings(self, warnings: Iterable[str]) -> None:
+        """Keep the most detailed warning of each kind. Only the driver needs the user's source."""
+        for text in warnings:
+            if not text.startswith(NO_SOURCE.partition("{")[0]):
+                known = self.warnings.get(kind := text[-ADVICE_LENGTH:], "")
+                self.warnings[kind] = max(known, text, key=len)
+
+    def merged_with(self, own: Iterable[str]) -> list[str]:
+        """Return this process's warnings, followed by those of other kinds."""
+        warnings = [*own]
+        kinds = {text[-ADVICE_LENGTH:] for text in warnings}
+        return warnings + [text for kind, text in self.warnings.items() if kind not in kinds]
 
 
 class ClassNodes:
@@ -45,7 +72,7 @@ class ClassNodes:
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
         self.table = ReactionTable(may_restart(network), merges_dicts, repeat_policy(network))
         self.observes_send_order = observes_send_order(network)
-        self.handover = Handover(self.guards)
+        self.findings = Findings(self.guards)
 
     @cached_property
     def initial_states(self) -> list[dict[str, LocalState]]:
@@ -103,13 +130,13 @@ class Lowering:
         table = self.nodes.table
         progress = len(self.nodes.guards.executed), table.sampled_call is None
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
-            self.nodes.handover.add_warnings(self.own_warnings())
+            self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress
-        return [*self.nodes.handover.warnings.values()]
+        return [*self.nodes.findings.warnings.values()]
 
     def warnings(self) -> list[str]:
         """Return the known gaps through which this search may have missed a violation."""
-        return self.nodes.handover.merged_with(self.own_warnings())
+        return self.nodes.findings.merged_with(self.own_warnings())
 
     def own_warnings(self) -> Iterator[str]:
         table = self.nodes.table
@@ -159,7 +186,7 @@ def guard_roots(network: Network) -> Iterator[object]:
 
 def repeat_policy(network: Network) -> Callable[[], bool]:
     """Return whether to run the next handler twice: always, unless all code is deterministic."""
-    scan, calls = cache(lambda: SharedState([*node_inputs(network)])), count()
+    scan, calls = cache(lambda: ReachableState([*node_inputs(network)])), count()
     return lambda: next(calls) < REPEATED_CALLS or bool(network.harmless) or scan().should_repeat()
 
 

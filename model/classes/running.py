@@ -86,23 +86,23 @@ class RunningState(UnbuiltNode):
 
     def __init__(self, live: RunningNode) -> None:
         self.live, self.definition, self.kind = live, live.definition, live.definition.kind
-        self.checkpoint = live.checkpoint()
-        self.digest = digest((self.checkpoint.form, repr(sorted(live.timers.items()))))
+        self.rewind_point = live.rewind_point()
+        self.digest = digest((self.rewind_point.form, repr(sorted(live.timers.items()))))
         live.state = self
 
     def restore(self) -> Any:
         """Return the one live object, in this state."""
         live = self.live
         if live.state is not self:
-            live.rewind(self.checkpoint, live.last_call)
+            live.rewind(self.rewind_point, live.last_call)
             live.state = self
-            if live.node is not self.checkpoint.node:
-                self.checkpoint = live.checkpoint()
+            if live.node is not self.rewind_point.node:
+                self.rewind_point = live.rewind_point()
         return live.node
 
     @cached_property
     def texts(self) -> Mapping[str, str]:
-        return node_paths(self.definition, self.checkpoint.form, self.checkpoint.timers.items())
+        return node_paths(self.definition, self.rewind_point.form, self.rewind_point.timers.items())
 
     def paths(self) -> Mapping[str, str]:
         return self.texts
@@ -119,7 +119,7 @@ class RunningState(UnbuiltNode):
             if not untried or (outcome is not None and not is_idle):
                 break
         if is_idle:  # the caller keeps this state, but ignored attributes may have changed
-            self.checkpoint, self.live.state = self.live.checkpoint(), self
+            self.rewind_point, self.live.state = self.live.rewind_point(), self
         return [] if outcome is None else [outcome]
 
     def attempt(self, call: HandlerCall, untried: list[Script]) -> Outcome | None:

@@ -1,6 +1,6 @@
 """Recognize code that has no source of nondeterminism, so that it need not always run twice.
 
-The test is a whitelist over everything that `mutation.SharedState` reaches from a handler's input.
+The test is a whitelist over all that `mutation.ReachableState` reaches from a handler's input.
 """
 
 from __future__ import annotations

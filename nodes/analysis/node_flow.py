@@ -96,7 +96,7 @@ class NodeFlow:
             raise Escapes
         if REFLECTION & {*code.co_names} or code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
             raise Escapes
-        result = Frame(self, code, variables, namespace).result()
+        result = CallAnalysis(self, code, variables, namespace).result()
         self.depth -= 1
         return result
 
@@ -158,7 +158,7 @@ class NodeFlow:
         return None
 
 
-class Frame:
+class CallAnalysis:
     """The analysis of one call of a code object."""
 
     def __init__(

@@ -37,7 +37,7 @@ from roamcheck.nodes.values.identity import (
 )
 
 UNFREEZING_NAMES = {"__setattr__", "__delattr__", "__dict__", "vars", "setattr", "delattr"}
-REPEATED_CALLS, REPEAT_INTERVAL = 500, 32  # see `SharedState.should_repeat`
+REPEATED_CALLS, REPEAT_INTERVAL = 500, 32  # see `ReachableState.should_repeat`
 UNSCANNED_LOADS = ("IMPORT_NAME", "LOAD_NAME")
 CONSTRUCTORS = ("__init__", "__post_init__", "__new__", "__setattr__", "__delattr__")
 
@@ -68,7 +68,7 @@ def public_values(owner: Any) -> list[Any]:
     return [value for name, value in vars(owner).items() if not name.startswith("__")]
 
 
-class SharedState:
+class ReachableState:
     """The variables and containers that some classes and functions can reach and change."""
 
     def __init__(self, roots: list[Any]) -> None:
@@ -192,15 +192,15 @@ def is_metadata(part: Any) -> bool:
 
 
 @lru_cache(1024)
-def shared_state_of(*serials: str) -> SharedState:
+def shared_state_of(*serials: str) -> ReachableState:
     """Return `shared_state` for serial numbers as they occur in an encoding."""
     return shared_state(frozenset(serials))
 
 
 @lru_cache(1024)
-def shared_state(serials: frozenset[str]) -> SharedState:
+def shared_state(serials: frozenset[str]) -> ReachableState:
     """Return the mutation watcher for the objects with these `identity` serial numbers."""
-    return SharedState([referents[serial] for serial in sorted(serials)])
+    return ReachableState([referents[serial] for serial in sorted(serials)])
 
 
 class MutationGuard:

@@ -4,6 +4,9 @@ The name of the model's module depends on how it was loaded, so the user's defin
 by `__qualname__` alone. Namesakes are numbered in the order of a walk from the model's roots,
 which is the same in every process. Library definitions are named `module:qualname`. Whatever
 neither rule finds gets a *local* name, which is distinct but means nothing to another process.
+
+Code compares a sentinel with `is`, so a state must hold it by reference rather than as a copy.
+`reachability.Scan` finds the user's; those of the modules that it skips are looked up here.
 """
 
 from __future__ import annotations
@@ -11,7 +14,7 @@ from __future__ import annotations
 import logging
 import sys
 from collections import Counter, deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, Flag
@@ -21,11 +24,11 @@ from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.definitions import is_roamcheck, is_user_code, module_name, reachable
+from roamcheck.nodes.analysis.origins import Origin, module_origin
 
 from .class_layout import ClassLayout, class_layout, is_native
 from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, UnsupportedState, digest
-from .identity import SCALARS, canonical
-from .sentinels import bare_sentinels, singletons
+from .identity import SCALARS, canonical, is_standard
 
 DEFINITIONS = (type, FunctionType, _lru_cache_wrapper)
 LOGGER, MODULE = "logger ", "module "
@@ -295,3 +298,32 @@ def key_label(key: object) -> str:
     if isinstance(key, Enum):
         return f"{type(key).__name__}.{key._name_}"
     return repr(key) if type(key) in SCALARS else f"#{digest(canonical(key))[:8]}"
+
+
+def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:
+    """Yield a standard class's well-known instances, such as `dataclasses.MISSING`."""
+    kind, module = layout.kind, str(layout.kind.__module__)
+    is_special = (layout.has_identity and module != "builtins") or kind.__name__ == "timezone"
+    if is_special and not layout.is_program and is_unscanned(kind):
+        for name, item in sorted(getattr(sys.modules.get(module), "__dict__", {}).items()):
+            if type(item) is kind:
+                yield f"{module}:{name}", item
+
+
+def is_unscanned(kind: type) -> bool:
+    is_general = module_origin(kind.__module__) is Origin.STANDARD
+    return is_general or is_standard(kind) or is_roamcheck(kind)
+
+
+def bare_sentinels(module_name: str) -> Iterator[tuple[str, object]]:
+    """Yield each `object()` among a standard module's globals and class attributes, by name."""
+    module = sys.modules.get(module_name)
+    if type(module) is not ModuleType or module_origin(module_name) is not Origin.STANDARD:
+        return
+    for name, item in [*vars(module).items()]:
+        if type(item) is object:
+            yield f"{module_name}:{name}", item
+        elif issubclass(type(item), type) and vars(item).get("__module__") == module_name:
+            for attribute, value in vars(item).items():
+                if type(value) is object:
+                    yield f"{module_name}:{name}.{attribute}", value

@@ -84,10 +84,8 @@ def main() -> None:
     if sys.argv[1:2] == ["check"]:  # before its imports
         collect_rarely()
     stdout = GuardedStream(sys.stdout)
-    sys.stdout, sys.stderr = (
-        cast(TextIO, stdout),
-        cast(TextIO, GuardedStream(sys.stderr, is_optional=True)),
-    )
+    sys.stdout = cast(TextIO, stdout)
+    sys.stderr = cast(TextIO, GuardedStream(sys.stderr, is_optional=True))
     logging.getLogger("roamcheck").addHandler(StderrHandler())
     logging.getLogger().addHandler(logging.NullHandler())  # keeps Py4J's log off standard error
     try:

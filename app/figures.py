@@ -23,7 +23,8 @@ MAX_COLUMNS = 100
 
 def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
-    verdicts, rates = summary.get("parameters", summary["verdicts"]), summary["rates"]
+    verdicts = summary.get("parameters", summary["verdicts"])
+    rates = summary["rates"]
     figures = {"verdicts": lambda: plot_verdicts(verdicts)}
     return write_figures(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
 
@@ -84,7 +85,8 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     groups = sorted({*map(group_label, verdicts)}, key=natural_order)
     columns = groups[:MAX_COLUMNS]
     rows = list(dict.fromkeys(row["property"] for row in verdicts))
-    violated, applicable = dict[Any, int](), dict[Any, int]()
+    violated = dict[Any, int]()
+    applicable = dict[Any, int]()
     for row in verdicts:
         key = row["property"], group_label(row)
         violated[key] = violated.get(key, 0) + row["violated"]

@@ -111,7 +111,8 @@ class Harness(Generic[N]):
             raise UsageError(f"connection must be a non-negative integer, got {connection!r}")
         if connection and handler not in CONNECTION_EVENTS:
             raise UsageError(f"{handler} has no connection; only {', '.join(CONNECTION_EVENTS)} do")
-        subject, remaining = self._subject, deque(choices)
+        subject = self._subject
+        remaining = deque(choices)
         call = HandlerCall(self.name, handler, (*map(subject.pack, arguments),), connection)
         sends: Sequence[Any] | None = ()
         if subject.has_handler(handler):

@@ -323,7 +323,8 @@ def refuse_target(target: str, error: Exception, lines: report.JsonLines) -> Exi
 
 def given_options(names: Iterable[str]) -> list[str]:
     """Return the flags of those parameters among `names` that the user passed."""
-    context, selected = click.get_current_context(), set(names)
+    context = click.get_current_context()
+    selected = set(names)
     return [
         param.opts[0]
         for param in context.command.params

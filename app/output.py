@@ -31,7 +31,8 @@ class GuardedStream:
         stream = stream or null_stream()  # None if the parent process closed it
         if isinstance(stream, io.TextIOWrapper):  # escape what the terminal cannot encode
             stream.reconfigure(errors="backslashreplace")
-        self.stream, self.is_optional = stream, is_optional
+        self.stream = stream
+        self.is_optional = is_optional
         self.error: OutputError | None = None
 
     def __getattr__(self, name: str) -> Any:

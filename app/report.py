@@ -130,7 +130,8 @@ def spinner_line() -> Iterator[Callable[[str], None]]:
     from rich.spinner import Spinner
     from rich.text import Text
 
-    spinner, console = Spinner("dots"), Console(stderr=True, emoji=False)
+    spinner = Spinner("dots")
+    console = Console(stderr=True, emoji=False)
     # Live moves other output above the line. It must leave a piped standard output alone.
     with Live(spinner, console=console, transient=True, redirect_stdout=sys.stdout.isatty()):
         yield lambda text: spinner.update(text=Text(text))
@@ -145,7 +146,8 @@ def progress(label: str) -> Iterator[Callable[[Progress], None]]:
             if snapshot.compiled is not None:
                 show(f"compiling the search kernels, {snapshot.compiled} functions done")
                 return
-            seconds, states = max(snapshot.seconds, 0.001), snapshot.states
+            seconds = max(snapshot.seconds, 0.001)
+            states = snapshot.states
             parts = [
                 f"{states:,} states",
                 f"{states / seconds:,.0f} states/s",

@@ -110,14 +110,16 @@ class SimulationResult:
         Undecided runs count as satisfying it for the lower bound, and as violating it for the
         upper.
         """
-        seen, runs = self[name], max(1, self.runs)
+        seen = self[name]
+        runs = max(1, self.runs)
         return wilson(seen.runs, runs)[0], wilson(seen.runs + seen.undecided, runs)[1]
 
     @cached_property
     def traces(self) -> dict[str, Trace]:
         """The first run that violates each property, shrunk."""
         indices = {prop.name: index for index, prop in enumerate(self.model.properties)}
-        traces, graph = {}, LazyGraph(self.model)
+        traces = {}
+        graph = LazyGraph(self.model)
         with self.system.imports():
             for name, seen in self.properties.items():
                 if seen.path is not None and seen.path.loop is not None:
@@ -195,7 +197,8 @@ class SimulationResult:
 
 def wilson(count: int, runs: int) -> tuple[float, float]:
     """Return the 95% Wilson score interval for a proportion."""
-    share, scale = count / runs, 1 + Z_95**2 / runs
+    share = count / runs
+    scale = 1 + Z_95**2 / runs
     centre = (share + Z_95**2 / (2 * runs)) / scale
     radius = Z_95 * sqrt(share * (1 - share) / runs + Z_95**2 / (4 * runs**2)) / scale
     return max(0.0, centre - radius), min(1.0, centre + radius)
@@ -221,7 +224,8 @@ def simulate_system(
         }
         delays = timing.within(latency_range(layout))
         result = SimulationResult(system, model, seed, delays, properties)
-        graph, table = LazyGraph(model), EventTable(model, layout)
+        graph = LazyGraph(model)
+        table = EventTable(model, layout)
 
         @lru_cache(MAX_CACHED_AGENDAS)
         def agenda(node: StateNode) -> Agenda:
@@ -255,7 +259,10 @@ def add_run(
     initial: int,
 ) -> Execution:
     """Simulate one run and add it to the counts."""
-    node, monitor, steps, times = graph.initial(initial), Monitor(graph), list[int](), [0.0]
+    node = graph.initial(initial)
+    monitor = Monitor(graph)
+    steps = list[int]()
+    times = [0.0]
     monitor.observe(node)
     while (step := clocks.choose(agenda(node))) is not None:
         target = successor(graph, node, step)

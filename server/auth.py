@@ -58,11 +58,14 @@ class Handshake:
     """Takes over a connection's callbacks, and restores them once the peer is authenticated."""
 
     def __init__(self, wire: Connection, secret: bytes) -> None:
-        self.wire, self.secret = wire, secret
+        self.wire = wire
+        self.secret = secret
         self.saved = wire.on_lines, wire.on_close, wire.max_line_bytes
-        wire.on_lines, wire.on_close = self.on_lines, lambda _: self.finish()
+        wire.on_lines = self.on_lines
+        wire.on_close = lambda _: self.finish()
         wire.max_line_bytes = MAX_HANDSHAKE_BYTES
-        self.own, self.other = secrets.token_hex(16), ""  # the nonce and the challenge
+        self.own = secrets.token_hex(16)
+        self.other = ""  # the nonce and the challenge
         self.error: OSError | None = ConnectionError("the peer did not complete the handshake")
         self.finished = asyncio.Event()
         self.timer = asyncio.get_running_loop().call_later(

@@ -37,8 +37,11 @@ class Cluster:
     def __init__(
         self, config: NodeConfig, addresses: Mapping[str, Address], detection_delay: float | None
     ) -> None:
-        self.config, self.addresses, self.detection_delay = config, addresses, detection_delay
-        self.codec, self.notified = control_codec(config.layout), asyncio.Event()
+        self.config = config
+        self.addresses = addresses
+        self.detection_delay = detection_delay
+        self.codec = control_codec(config.layout)
+        self.notified = asyncio.Event()
         self.nodes = {name: ControlConnection(name, self.on_notification) for name in addresses}
         self.reset(0, Random(0))
 
@@ -46,7 +49,8 @@ class Cluster:
         """Reset the driver's view to the initial state with index `initial`."""
         self.has_raised = False  # a handler has raised, which ends the run
         self.view = self.view_class(self.config.layout, self.config.initial[initial], self.nodes)
-        self.rng, self.connected = rng, set[frozenset[str]]()
+        self.rng = rng
+        self.connected = set[frozenset[str]]()
         self.requests: dict[str, Queue] = {
             name: self.config.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
         }

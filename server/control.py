@@ -20,7 +20,9 @@ class ControlConnection:
     """The driver's connection to a node."""
 
     def __init__(self, name: str, on_notification: Callable[[str, str, Any], None]) -> None:
-        self.name, self.on_notification, self.error = name, on_notification, ""
+        self.name = name
+        self.on_notification = on_notification
+        self.error = ""
         self.replies = deque[asyncio.Future[Any]]()
         self.wire = Connection(
             self.on_lines,

@@ -20,7 +20,8 @@ from .tcp_cluster import TcpCluster
 
 RESPONSE_TIMEOUT = 5  # seconds, as are the following
 MOVE_INTERVAL = 0.005  # the default without `latency`
-MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = 0.001, 0.02
+MIN_POLL_INTERVAL = 0.001
+MAX_POLL_INTERVAL = 0.02
 FAILED_DIAL_INTERVAL = 0.02  # so that a node that redials at once does not flood its log
 
 
@@ -53,7 +54,9 @@ class Driver:
     def __init__(
         self, config: NodeConfig, addresses: Mapping[str, Address], timing: RunTiming
     ) -> None:
-        self.config, self.timing, self.latency = config, timing, latency_range(config.layout)
+        self.config = config
+        self.timing = timing
+        self.latency = latency_range(config.layout)
         self.moves = runtime_moves(config.layout)
         cluster_class = TcpCluster if uses_tcp(config.layout) else Cluster
         self.cluster = cluster_class(config, addresses, timing.detection_delay)
@@ -74,8 +77,11 @@ class Driver:
     async def execute(self, seed: str) -> RunRecord:
         """Run from a random initial state until quiescence or the time limit."""
         cluster = self.cluster
-        loop, timing, self.rng = asyncio.get_running_loop(), self.timing, Random(seed)
-        start, initial = loop.time(), self.rng.randrange(len(self.config.initial))
+        loop = asyncio.get_running_loop()
+        timing = self.timing
+        self.rng = Random(seed)
+        start = loop.time()
+        initial = self.rng.randrange(len(self.config.initial))
         options = {"initial": initial, "seed": seed, "loses": timing.loss, "delay": timing.delay}
         await cluster.broadcast("begin", cluster.nodes, **options)
         cluster.reset(initial, self.rng)  # earlier notifications belong to the previous run
@@ -98,7 +104,9 @@ class Driver:
 
     async def apply_moves(self, deadline: float) -> bool:
         """Apply enabled moves at random; return whether the run ended before the deadline."""
-        loop, cluster, pause = asyncio.get_running_loop(), self.cluster, MIN_POLL_INTERVAL
+        loop = asyncio.get_running_loop()
+        cluster = self.cluster
+        pause = MIN_POLL_INTERVAL
         due = await self.next_move_time(deadline)
         while loop.time() < deadline and not cluster.has_raised:
             cluster.notified.clear()
@@ -107,7 +115,8 @@ class Driver:
             if options is None:
                 return True
             if options and await self.apply_random(options):
-                has_progressed, due = True, await self.next_move_time(deadline)
+                has_progressed = True
+                due = await self.next_move_time(deadline)
             if not has_progressed:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(pause):
@@ -117,7 +126,9 @@ class Driver:
 
     async def serve_requests(self) -> bool:
         """Serve at most one link request of each node, and return whether any was served."""
-        cluster, now, has_served = self.cluster, asyncio.get_running_loop().time(), False
+        cluster = self.cluster
+        now = asyncio.get_running_loop().time()
+        has_served = False
         for name in cluster.nodes:
             # A move may overtake a request, as in the model. In timed mode it has a deadline.
             if not cluster.requests[name] or (not self.latency and self.rng.random() >= 0.75):
@@ -134,7 +145,8 @@ class Driver:
 
     async def await_options(self, due: float) -> list[RuntimeMove] | None:
         """Return the moves that may happen next, or None if the run is over."""
-        cluster, interval = self.cluster, self.timing.move_interval
+        cluster = self.cluster
+        interval = self.timing.move_interval
         enabled = self.enabled_moves() if asyncio.get_running_loop().time() >= due else []
         if options := [move for move in enabled if not move.only_when_quiescent]:
             if not self.latency and self.rng.random() >= 0.5:  # back-to-back moves expose races
@@ -155,7 +167,8 @@ class Driver:
         In timed mode, pauses are on the scale of the timers, or every fault would precede the first
         timeout. They shrink so that all fit in the first third of the time limit.
         """
-        now, longest = asyncio.get_running_loop().time(), self.timing.move_interval
+        now = asyncio.get_running_loop().time()
+        longest = self.timing.move_interval
         if not self.latency or self.rng.random() < 0.25:
             return now
         if longest is None:

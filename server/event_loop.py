@@ -72,13 +72,16 @@ class NodeLoop(ABC):
     """One node, its inboxes, its timers and its log. Subclasses add the sockets."""
 
     def __init__(self, name: str, config: NodeConfig) -> None:
-        self.name, self.config, self.layout = name, config, config.layout
+        self.name = name
+        self.config = config
+        self.layout = config.layout
         self.codec = line_codec(config)
         self.control_codec = control_codec(config.layout)
         self.driver: Connection | None = None
         self.journal: Journal | None = None
         self.collects_log = True  # in `log`, for a driver
-        self.max_queued, self.last_warning = MAX_QUEUED_MESSAGES, ""
+        self.max_queued = MAX_QUEUED_MESSAGES
+        self.last_warning = ""
         self.latency = latency_range(config.layout)
         self.reset(0)
         self.is_paused = False
@@ -88,14 +91,19 @@ class NodeLoop(ABC):
         state = self.config.initial[initial]
         terms = self.config.codec if self.config.keeps_log else None
         self.node = NodeRunner(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
-        self.run, self.has_raised, self.rng = seed, False, Random(f"{seed} {self.name}")
-        self.loss_rate, self.steps, self.lost = loses, 0, 0
+        self.run = seed
+        self.has_raised = False
+        self.rng = Random(f"{seed} {self.name}")
+        self.loss_rate = loses
+        self.steps = 0
+        self.lost = 0
         self.delay = delay + (self.latency[0] if self.latency else 0)
         self.links: dict[str, Link] = {}  # by peer, the one that sends use
         self.closed_peers = set[str]()  # those whose link this node closed on purpose
         self.blocked = set[str]()  # the peers whose messages a partition stops
         self.timers = Timers(self.wake, self.rng, repeats_idle=self.node.is_live)
-        self.undelivered, self.log = deque[tuple[str, Any]](), list[bytes]()
+        self.undelivered = deque[tuple[str, Any]]()
+        self.log = list[bytes]()
         self.has_actions = self.defers_actions = False  # the former as the driver knows it
         self.has_backlog = False  # the last batch did not handle everything
         self.requests = state.get(("wish", self.name, ""), ())  # used only without a driver
@@ -105,7 +113,8 @@ class NodeLoop(ABC):
 
     def log_to(self, journal: Journal | None) -> None:
         """Store the log in `journal`, if any, and keep none in memory until a driver connects."""
-        self.journal, self.collects_log = journal, False
+        self.journal = journal
+        self.collects_log = False
         if journal is None:
             self.node.codec = None
 
@@ -231,7 +240,8 @@ class NodeLoop(ABC):
         """
         if not link.inbox:
             return False
-        other, is_blocked = link.peer, link.peer in self.blocked
+        other = link.peer
+        is_blocked = link.peer in self.blocked
         available = (
             len(link.inbox)
             if link.up and not (self.undelivered and self.layout.policy.reports_losses)
@@ -289,7 +299,8 @@ class NodeLoop(ABC):
 
     def fire_timer(self, name: str) -> None:
         """Call `timeout`. In timed mode, a deferred timer stays due and periods do not drift."""
-        deadline, effects = self.timers.due[name], self.node.fire_timer(self.rng.choice, name)
+        deadline = self.timers.due[name]
+        effects = self.node.fire_timer(self.rng.choice, name)
         if effects is not None or not self.latency:
             self.timers.cancel(name)
         if not self.apply(effects, deadline if self.latency else None):

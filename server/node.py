@@ -19,7 +19,8 @@ from .wire import ERROR_PREFIX, Connection, Link, error_text, json_line
 MAX_JITTER = 0.01  # seconds; the added latency that lets faults catch messages in flight
 DRIVER = "(driver)"  # the name in the driver's greeting
 MAX_BACKLOG = 10_000  # messages of one peer, above which a busy node stops reading from it
-ACK_PREFIX, WELCOME_PREFIX = b'{"took":', b'{"welcome":'
+ACK_PREFIX = b'{"took":'
+WELCOME_PREFIX = b'{"welcome":'
 CONTROL_PREFIXES = ACK_PREFIX, WELCOME_PREFIX, ERROR_PREFIX
 
 
@@ -115,7 +116,8 @@ class Node(NodeLoop):
         if not isinstance(greeting, dict) or not isinstance(other := greeting.get("hello"), str):
             raise ValueError('expected {"hello": NAME} as the first line')
         if other == DRIVER:
-            wire.peer, wire.on_close = other, self.driver_lost
+            wire.peer = other
+            wire.on_close = self.driver_lost
             return
         if other == self.name or other not in self.layout.nodes:
             raise ValueError(f"expected the name of another node, got {show(other)}")
@@ -175,7 +177,8 @@ class Node(NodeLoop):
             raise ValueError("expected `begin` with an initial state of this model")
         if self.driver is not None:
             self.driver.reject("another driver has taken over")
-        self.driver, self.collects_log = wire, True
+        self.driver = wire
+        self.collects_log = True
 
     def execute_command(self, wire: Connection, arguments: Any) -> None:
         """Call `on_<do>` and send its result. Parameter names are keys of the control protocol."""
@@ -227,7 +230,8 @@ class Node(NodeLoop):
 
     def on_block(self, directions: Sequence[Sequence[str]]) -> None:
         """Replace the blocked (sender, receiver) pairs, and pause until all nodes have done so."""
-        self.blocked, self.is_paused = {u for u, v in directions if v == self.name}, True
+        self.blocked = {u for u, v in directions if v == self.name}
+        self.is_paused = True
 
     def on_part(self, change: Any, moves: str) -> bool:
         """Apply this node's part in a move, and return whether it was accepted."""

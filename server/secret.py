@@ -9,7 +9,8 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import printable
 
 VARIABLE = "ROAMCHECK_SECRET"
-MIN_BYTES, MAX_BYTES = 16, 4096
+MIN_BYTES = 16
+MAX_BYTES = 4096
 
 
 def read_secret(path: str | Path | None = None) -> bytes | None:
@@ -26,7 +27,8 @@ def read_secret(path: str | Path | None = None) -> bytes | None:
         except OSError as error:  # without the path, which may be the secret, given by mistake
             raise UsageError(f"cannot read the secret file: {error.strerror}") from None
     elif VARIABLE in os.environ:
-        source, data = VARIABLE, os.fsencode(os.environ[VARIABLE])
+        source = VARIABLE
+        data = os.fsencode(os.environ[VARIABLE])
     else:
         return None
     secret = data.removeprefix(b"\xef\xbb\xbf").strip()

@@ -17,7 +17,8 @@ from .peers_file import format_address
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 CONNECT_TIMEOUT = 5  # seconds, as are the following
-RETRY_INTERVAL, MAX_RETRY_INTERVAL = 0.2, 1.0
+RETRY_INTERVAL = 0.2
+MAX_RETRY_INTERVAL = 1.0
 POLL_INTERVAL = 0.005
 
 
@@ -72,7 +73,9 @@ async def offer_link(node: Node, peer: str, wire: Connection) -> None:
         if lines[0].startswith(ERROR_PREFIX):
             node.warn(f"cannot connect to {peer}: {error_text(lines[0])}")
         elif lines[0].startswith(WELCOME_PREFIX) and should_dial(node, peer):
-            wire.peer, wire.on_lines, wire.on_close = peer, node.receive_lines, node.connection_lost
+            wire.peer = peer
+            wire.on_lines = node.receive_lines
+            wire.on_close = node.connection_lost
             if node.attach(wire):
                 node.guarded(node.apply_move, Change(opens=((node.name, peer, None),)), "relink")
             node.receive_lines(wire, lines)
@@ -82,7 +85,8 @@ async def offer_link(node: Node, peer: str, wire: Connection) -> None:
         node.greet(wire, peer)
         return
     replied = asyncio.Event()
-    wire.on_lines, wire.on_close = on_reply, lambda _: replied.set()
+    wire.on_lines = on_reply
+    wire.on_close = lambda _: replied.set()
     if should_dial(node, peer):
         wire.send_line(json_line({"hello": node.name, "redial": True}))
         with suppress(TimeoutError):
@@ -108,7 +112,8 @@ async def serve_first(node: Node, addresses: Mapping[str, Address]) -> bool:
         for _, peer in before.opens
         if peer in addresses and (wire := await try_connect(node, addresses[peer]))
     }
-    links, has_succeeded = node.node.state.links, len(wires) == len(before.opens)
+    links = node.node.state.links
+    has_succeeded = len(wires) == len(before.opens)
     # The node kept running meanwhile. If that changed the request's effect, try again.
     if (
         node.driver is None

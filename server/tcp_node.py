@@ -134,7 +134,8 @@ class TcpNode(Node):
     def on_sever(self, of: str, is_graceful: bool, after: float) -> None:
         """End the live connection to the peer `of`; the node may notice in `after` seconds."""
         link = self.newest(of)
-        link.is_broken, link.is_withheld = not is_graceful, True
+        link.is_broken = not is_graceful
+        link.is_withheld = True
         link.end()
         self.schedule(after, self.release, link)
 
@@ -144,7 +145,8 @@ class TcpNode(Node):
             self.guarded(self.release, self.rng.choice(withheld))
 
     def on_report(self) -> dict[str, Any]:
-        report, ended = super().on_report(), [link for link in self.connections if link.has_ended]
+        report = super().on_report()
+        ended = [link for link in self.connections if link.has_ended]
         for link in ended:
             if self.links.get(link.peer) is link:
                 del report["sent"][link.peer]

@@ -18,7 +18,9 @@ class Timers:
     """
 
     def __init__(self, on_due: Callable[[], object], rng: Random, repeats_idle: bool) -> None:
-        self.on_due, self.rng, self.repeats_idle = on_due, rng, repeats_idle
+        self.on_due = on_due
+        self.rng = rng
+        self.repeats_idle = repeats_idle
         self.running: dict[str, TimerHandle] = {}
         self.due: dict[str, float] = {}  # their deadlines
         self.idle: set[str] = set()
@@ -46,7 +48,8 @@ class Timers:
         for name, (low, high) in ranges.items():
             if name in self.running or (name in self.idle and not self.repeats_idle):
                 continue
-            loop, seconds = get_running_loop(), self.rng.uniform(low, high) if low < high else low
+            loop = get_running_loop()
+            seconds = self.rng.uniform(low, high) if low < high else low
             if name in self.idle:
                 seconds = max(seconds, MIN_IDLE_SECONDS)
             since = since or loop.time()

@@ -19,7 +19,8 @@ MAX_QUEUED_MESSAGES = 100_000  # per link and direction
 MAX_REASON_LENGTH = 300
 LINGER_SECONDS = 10  # for a rejected peer to read its error
 ERROR_PREFIX = b'{"$error":'  # no encoded message begins like this
-MAX_CACHED_LINES, MAX_CACHED_LINE_BYTES = 5_000, 1 << 16
+MAX_CACHED_LINES = 5_000
+MAX_CACHED_LINE_BYTES = 1 << 16
 
 
 class Connection(asyncio.Protocol):
@@ -33,10 +34,15 @@ class Connection(asyncio.Protocol):
         on_close: Callable[[Connection], None],
         on_reject: Callable[[Connection, str], None] = lambda *_: None,
     ) -> None:
-        self.on_lines, self.on_close, self.on_reject = on_lines, on_close, on_reject
-        self.max_line_bytes, self.max_unsent_bytes = MAX_LINE_BYTES, MAX_UNSENT_BYTES
+        self.on_lines = on_lines
+        self.on_close = on_close
+        self.on_reject = on_reject
+        self.max_line_bytes = MAX_LINE_BYTES
+        self.max_unsent_bytes = MAX_UNSENT_BYTES
         self.is_rejected = self.has_sent_eof = False
-        self.partial_line, self.outgoing, self.delay = bytearray(), list[bytes](), 0.0
+        self.partial_line = bytearray()
+        self.outgoing = list[bytes]()
+        self.delay = 0.0
         self.delayed = deque[Callable[[], None]]()
         self.peer = ""  # set by the greeting
         self.answered = asyncio.Event()  # the other end has sent something, or hung up
@@ -64,7 +70,8 @@ class Connection(asyncio.Protocol):
     def split_lines(self, data: bytes) -> None:
         *lines, tail = data.split(b"\n")
         if lines and self.partial_line:
-            lines[0], self.partial_line = bytes(self.partial_line) + lines[0], bytearray()
+            lines[0] = bytes(self.partial_line) + lines[0]
+            self.partial_line = bytearray()
         self.partial_line += tail
         if lines:
             self.after_delay(lambda: self.on_lines(self, lines))
@@ -73,9 +80,11 @@ class Connection(asyncio.Protocol):
         """Send an error and hang up. Calls `on_reject` now, and `on_close` soon afterwards."""
         if self.is_rejected:
             return
-        self.is_rejected, self.on_lines = True, lambda *_: None
+        self.is_rejected = True
+        self.on_lines = lambda *_: None
         self.partial_line.clear()
-        reason, loop = printable(reason[:MAX_REASON_LENGTH]), asyncio.get_running_loop()
+        reason = printable(reason[:MAX_REASON_LENGTH])
+        loop = asyncio.get_running_loop()
         self.on_reject(self, reason)
         self.send_line(json_line({"$error": reason}))
         self.half_close()
@@ -100,7 +109,8 @@ class Connection(asyncio.Protocol):
 
     def ignore_input(self) -> None:
         """Keep reading, but report nothing more."""
-        self.on_lines, self.on_close = lambda *_: None, lambda _: None
+        self.on_lines = lambda *_: None
+        self.on_close = lambda _: None
 
     def half_close(self) -> None:
         """Send what is pending, then end of file. The socket closes when the peer does the same.
@@ -156,7 +166,9 @@ class LineCodec:
     def __init__(
         self, encode: Callable[[Any], Any], decode: Callable[[Any], Any], key: Callable[[Any], Any]
     ) -> None:
-        self.encode, self.decode, self.key = encode, decode, key
+        self.encode = encode
+        self.decode = decode
+        self.key = key
         self.lines: dict[Any, bytes] = {}  # by the key of the message
 
     def from_line(self, line: bytes) -> Any:
@@ -182,7 +194,8 @@ class Link:
     """A node's end of a link."""
 
     def __init__(self, peer: str, number: int | None = None) -> None:
-        self.peer, self.number = peer, number  # only TCP connections have numbers
+        self.peer = peer
+        self.number = number  # only TCP connections have numbers
         self.wire: Connection | None = None
         self.up = True  # False from a disconnect until the node detects it
         self.unacknowledged = deque[Any]()

@@ -55,7 +55,9 @@ class EventTable:
     """Relates a model's steps to messages, timers and time."""
 
     def __init__(self, model: Model, layout: NodeLayout) -> None:
-        self.model, self.layout, self.queues = model, layout, Queues(model, layout)
+        self.model = model
+        self.layout = layout
+        self.queues = Queues(model, layout)
         self.tick = (model_tick(model) or 0) / MICROSECONDS  # 0 if the model is not timed
         self.tick_step = len(model.steps) - 1 if self.tick else None
         self.timer_owners: dict[int, str] = {}  # by step
@@ -87,7 +89,8 @@ class EventTable:
 
     def event(self, index: int, state: State) -> Event:
         """Return the event of an enabled step. It does not depend on how branches are numbered."""
-        step, owner = self.model.steps[index], self.timer_owners.get(index)
+        step = self.model.steps[index]
+        owner = self.timer_owners.get(index)
         if step.kind is StepKind.MAY and (budget := dict(step.arguments).get("budget")):
             return Event(step.action, (), budget)  # more nodes must not make faults come sooner
         queue = self.queues.source(step, state)
@@ -113,7 +116,8 @@ class EventTable:
     def restarted_timers(self, agenda: Agenda, index: int) -> list[Timer]:
         """Return the running timers that a step resets, or whose node it restarts."""
         if index not in agenda.restarts:
-            step, may_reset = self.model.steps[index], agenda.timers and index != self.tick_step
+            step = self.model.steps[index]
+            may_reset = agenda.timers and index != self.tick_step
             events = node_events(self.layout, step, agenda.state) if may_reset else ()
             agenda.restarts[index] = [
                 (node, name)

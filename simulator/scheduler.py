@@ -29,9 +29,14 @@ class Scheduler:
     """The scheduler of one run."""
 
     def __init__(self, table: EventTable, timing: Timing, seed: str) -> None:
-        self.table, self.timing, self.rng = table, timing, Random(seed)
-        self.steps, self.latency = table.model.steps, timing.latency or DEFAULT_LATENCY
-        self.now, self.end, self.simultaneous = 0.0, timing.most, 0
+        self.table = table
+        self.timing = timing
+        self.rng = Random(seed)
+        self.steps = table.model.steps
+        self.latency = timing.latency or DEFAULT_LATENCY
+        self.now = 0.0
+        self.end = timing.most
+        self.simultaneous = 0
         self.moves_made: set[Event] = set()
         self.deadlines: dict[Event, float] = {}
         self.arrivals: dict[QueueKey, list[float]] = {}
@@ -71,7 +76,8 @@ class Scheduler:
 
     def extends_run(self, event: Event, step: Step) -> bool:
         """Return whether it is a new listed move, or a fault or recovery with a finite budget."""
-        arguments, layout = dict(step.arguments), self.table.layout
+        arguments = dict(step.arguments)
+        layout = self.table.layout
         if "budget" in arguments and isinstance(layout, NetworkLayout):
             budget = getattr(layout.net, arguments["budget"])
             return bool((budget[arguments["who"]] if isinstance(budget, Mapping) else budget) < ALL)

@@ -228,10 +228,12 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
 
 
 def to_engine_options(options: CheckOptions) -> EngineOptions:
-    workers, bits = options["workers"], int(options["fingerprint_bits"])
+    workers = options["workers"]
+    bits = int(options["fingerprint_bits"])
     if options["engine"] == "reference":
         warn_unused(("workers", "fingerprint_bits"), "with --engine reference")
-        workers, bits = 1, 64
+        workers = 1
+        bits = 64
     engine_options = EngineOptions(
         max_states=options["max_states"],
         max_depth=options["max_depth"],
@@ -270,7 +272,8 @@ def check_target(
         warn_if_stopped(target, results[-1], engine_options)
         if results[-1].stats.interrupted:
             break
-    result, is_both = results[0], len(results) > 1
+    result = results[0]
+    is_both = len(results) > 1
     costs = cost_record(cost_config, options["max_states"]) if cost_config and result.model else {}
     paths = [
         reporter.record(r, costs | (coverage(r) if options["counts"] else {}), is_both)

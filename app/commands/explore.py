@@ -23,7 +23,8 @@ from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.nodes.errors import UsageError
 
 # How many states are searched for counterexamples to link to.
-MAX_STATES, MAX_STATES_IF_UNBOUNDED = 100_000, 10_000
+MAX_STATES = 100_000
+MAX_STATES_IF_UNBOUNDED = 10_000
 
 
 @click.command("explore", epilog="Example: roamcheck explore child-above-parent")
@@ -70,7 +71,8 @@ def explore(
             )
             system, recording = loader.load_recording(subject, model)
             trace = loader.replay_loaded(system, recording)
-            branching, system = system.branching(), system.with_all_properties()
+            branching = system.branching()
+            system = system.with_all_properties()
             system.branching(branching)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)

@@ -18,7 +18,10 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
     """Print the finished combinations of the plan, and return their exit code."""
     first_point, world = next(iter(plan.jobs)).payload
     axes = [*first_point, *(["world"] if world else [])]
-    rows, fault_models, codes, searches = [], [], set(), 0
+    rows = []
+    fault_models = []
+    codes = set()
+    searches = 0
     for record in json_results(store, plan.jobs):
         lines.add(record)
         codes.add(ExitCode(record["exit_code"]))

@@ -32,7 +32,8 @@ class Session:
     """A position in a trace."""
 
     def __init__(self, system: System, trace: Trace, position: int = 0) -> None:
-        self.system, self.trace = system, trace
+        self.system = system
+        self.trace = trace
         self.position = position  # the number of steps taken
         self.done = False
 
@@ -53,8 +54,10 @@ class Session:
     def execute_in(self, line: str, model: Model) -> str:
         if model is not self.trace.model:  # a network is rebuilt as it discovers more branches
             rebuilt = build_trace(self.system, model, path_in(model, self.trace), engine="")
-            moved, loop = partial(position_in, model, self.trace), self.trace.loop_start
-            self.position, loop = moved(self.position), loop and moved(loop)
+            moved = partial(position_in, model, self.trace)
+            loop = self.trace.loop_start
+            self.position = moved(self.position)
+            loop = loop and moved(loop)
             self.trace = replace(self.trace, model=model, steps=rebuilt.steps, loop_start=loop)
         command, _, argument = map(str.strip, line.strip().partition(" "))
         match command:
@@ -99,7 +102,8 @@ class Session:
         return "\n".join(self.system.presenter.step_lines(step))
 
     def end(self) -> str:
-        trace, loop = self.trace, self.trace.loop_start
+        trace = self.trace
+        loop = self.trace.loop_start
         if trace.violation is None:
             return "end of the trace"
         cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat forever"

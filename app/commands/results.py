@@ -32,7 +32,8 @@ class Reporter:
     """The output of one command: JSON lines, trace files and text."""
 
     def __init__(self, json_to: str | None, traces: str | None, tell: str) -> None:
-        self.lines, self.tell = report.JsonLines(json_to), tell
+        self.lines = report.JsonLines(json_to)
+        self.tell = tell
         self.folder: TraceFolder | None = None
         self.codes: list[ExitCode] = []
         self.has_printed = False
@@ -77,7 +78,8 @@ class Reporter:
         self, result: Result, extra: Mapping[str, Any] | None = None, name_world: bool = False
     ) -> dict[str, Path]:
         """Save the traces, emit the JSON and the warnings, and return the traces' paths."""
-        system, paths = result.system, {}
+        system = result.system
+        paths = {}
         try:
             paths = save_traces(result, self.folder, f"{system.world}." * name_world)
         except FileError as error:
@@ -118,7 +120,8 @@ class Reporter:
     def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
         """Print the verdicts in the two worlds side by side."""
         self.print_heading(dict.fromkeys([*real.system.heading(), *ideal.system.heading()]))
-        names, rows = [*dict.fromkeys([*real, *ideal])] if real.model else [], []
+        names = [*dict.fromkeys([*real, *ideal])] if real.model else []
+        rows = []
         for name in names:
             verdicts = [" ".join(result[name].cells()[:2]).rstrip() for result in (real, ideal)]
             remark = "holds only in the ideal world; " * (real[name].failed and ideal[name].ok)
@@ -130,7 +133,8 @@ class Reporter:
 
     def print_traces(self, result: Result) -> None:
         """Print the most relevant trace and every exception's, or as many as `--tell` says."""
-        traces, model = result.traces, result.system.required_target
+        traces = result.traces
+        model = result.system.required_target
         count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")

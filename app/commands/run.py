@@ -108,7 +108,8 @@ def run(
     Exit code: 0 no violation, 1 a violation or a log that does not match the model, 2 bad input, 3
     a run was cut off, 130 interrupted.
     """
-    lines, runs = report.JsonLines(json_to), Runs()
+    lines = report.JsonLines(json_to)
+    runs = Runs()
     try:
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
@@ -128,7 +129,8 @@ def run(
             reject_options(
                 ["mutant", "stubs"], "does not reach the nodes of --peers: pass it to `serve`"
             )
-            addresses, secret = read_addresses(peers, configs), read_secret(secret_file)
+            addresses = read_addresses(peers, configs)
+            secret = read_secret(secret_file)
         else:
             reject_options(["secret_file"], "needs --peers: local nodes get a fresh secret")
             secret = new_secret()
@@ -237,7 +239,8 @@ def execute_runs(
         runner.run(driver.cluster.connect(secret))
         for number in range(times):
             record = runner.run(driver.run(f"{seed} {number}"))
-            folder, lossy_system = root / f"{number:04}", system.allowing_losses(record.lost)
+            folder = root / f"{number:04}"
+            lossy_system = system.allowing_losses(record.lost)
             for old in folder.glob("*.ndjson"):
                 reject_newer_log(old)
             for old in (
@@ -294,10 +297,8 @@ def print_summary(
 ) -> None:
     """Print the outcomes by frequency, then the violations beside the verdicts of `check`."""
     report.paragraphs([*system.heading(), *system.symmetry_notes()])
-    steps, seconds = (
-        sum(record.steps for record, _ in runs),
-        sum(record.seconds for record, _ in runs),
-    )
+    steps = sum(record.steps for record, _ in runs)
+    seconds = sum(record.seconds for record, _ in runs)
     nodes = len(runs[0][0].logs) if runs else 0
     report.say(
         f"{nodes} nodes over TCP on this machine, {len(runs):,} runs, {steps:,} steps,"

@@ -147,7 +147,8 @@ class RequiredLog:
     """A node's log. The command stops rather than take a step that it cannot write down."""
 
     def __init__(self, node: Node, path: Path) -> None:
-        self.node, is_scenario = node, isinstance(node.layout, World)
+        self.node = node
+        is_scenario = isinstance(node.layout, World)
         restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}
         try:
             self.writer = LogWriter(path, json_line(restart))
@@ -167,6 +168,7 @@ class RequiredLog:
         try:
             action()
         except OSError as error:
-            self.node.has_raised, self.node.journal = True, None  # no step while the loop closes
+            self.node.has_raised = True
+            self.node.journal = None  # no step while the loop closes
             text = f"{self.writer.path}: cannot write the log: {error.strerror}"
             sys.exit(refuse(FileError(text)))

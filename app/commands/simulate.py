@@ -163,11 +163,10 @@ def simulate(
             reject_options(
                 context.params.keys() - RADIO_OPTIONS, "does not apply to the papers' radio world"
             )
-            protocol, label = options["protocol"] or "mft-pubsub", options["readings"] or ""
-            readings, params = (
-                parse_assignments(options["reading"], "--reading"),
-                parse_assignments(given, "--set"),
-            )
+            protocol = options["protocol"] or "mft-pubsub"
+            label = options["readings"] or ""
+            readings = parse_assignments(options["reading"], "--reading")
+            params = parse_assignments(given, "--set")
             if "speed" in params:
                 warn_unused(["speed"], "with --set speed")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
@@ -179,7 +178,8 @@ def simulate(
                 simulate_radio(config, runs or DEFAULT_RADIO_RUNS, seed, lines, speed_text, log)
             )
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
-        system, runs = load_target(name, {**options, "mutant": mutant}, given), runs or DEFAULT_RUNS
+        system = load_target(name, {**options, "mutant": mutant}, given)
+        runs = runs or DEFAULT_RUNS
         if system.trace_stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):

@@ -153,17 +153,16 @@ def sweep(
         raise click.UsageError(
             "nothing to sweep; pass a SCENARIO or --generate N, or --enumerate with bounds"
         )
-    lines, start_time = report.JsonLines(json_to), monotonic()
+    lines = report.JsonLines(json_to)
+    start_time = monotonic()
     if options["master"] == NONE:
         warn_unused(["conf"], "with --master none")
     if not options["seeds"]:
         seed = () if options["generate"] else ("seed",)
         warn_unused((*seed, "strategy", "examples", "steps"), "with --seeds 0")
     parse_location(out)  # a malformed URI is refused before Spark starts
-    conf, is_grid = (
-        parse_assignments(options["conf"], "--conf"),
-        any(map(loader.takes_params, scenarios)),
-    )
+    conf = parse_assignments(options["conf"], "--conf")
+    is_grid = any(map(loader.takes_params, scenarios))
     with ExitStack() as stack:
         try:
             plan = (
@@ -231,7 +230,8 @@ def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
         require_choice("--property", name, tuple(PROPERTIES))
     if not options["enumerating"]:
         reject_enumeration_bounds(*(("brokers", "subscribers") if options["generate"] else ()))
-    axes, enumerated = to_axes(options), list[Source]()
+    axes = to_axes(options)
+    enumerated = list[Source]()
 
     def enumerate_all() -> int:
         enumerated.extend(Source("enumerated", item) for item in generate_scenarios(options))

@@ -57,10 +57,8 @@ def sweep_report(
         default_traces = inspect_location(folder)
         if traces is None and not lines.quiet:
             traces = default_traces
-        trace_folder, figure_folder = (
-            local_folder("--traces", traces),
-            local_folder("--figures", figures),
-        )
+        trace_folder = local_folder("--traces", traces)
+        figure_folder = local_folder("--figures", figures)
         summary = run_queries(folder, master, spark_properties(master, conf))
         save_traces(summary["causes"], trace_folder)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
@@ -131,7 +129,8 @@ def save_traces(causes: list[dict[str, Any]], folder: Path | None) -> None:
     from roamcheck.checker.sweeps.report.summary import trace_name
 
     for cause in causes:
-        text, cause["trace"] = cause["trace"], None
+        text = cause["trace"]
+        cause["trace"] = None
         if folder is not None:
             path = folder / trace_name(cause)
             write_text(path, text)

@@ -27,7 +27,8 @@ HEADING_PREFIXES = {  # by column, for the heading of a verdict table
 
 def print_report(location: str, summary: Row) -> None:
     """Print every section of the report."""
-    total, explored = summary["questions"], summary["explored"]
+    total = summary["questions"]
+    explored = summary["explored"]
     if explored < total:
         report.say(
             f"not finished: {explored:,} of {total:,} configurations explored; to continue, repeat"
@@ -275,16 +276,12 @@ def print_verdicts(verdicts: list[Row]) -> None:
 
 def format_verdict_cell(rows: list[Row]) -> str:
     """Format as "3 of 57 (4), 2?": violated of applicable jobs (shortest trace), undecided."""
-    applicable, violated = (
-        sum(row["jobs"] - row["not_applicable"] for row in rows),
-        sum(row["violated"] for row in rows),
-    )
+    applicable = sum(row["jobs"] - row["not_applicable"] for row in rows)
+    violated = sum(row["violated"] for row in rows)
     if not applicable:
         return "–"
-    undecided, shortest = (
-        sum(row["undecided"] for row in rows),
-        min((row["shortest"] for row in rows if row["shortest"] is not None), default=None),
-    )
+    undecided = sum(row["undecided"] for row in rows)
+    shortest = min((row["shortest"] for row in rows if row["shortest"] is not None), default=None)
     text = f"{violated:,} of {applicable:,}" + (f" ({shortest})" if shortest is not None else "")
     return f"{text}, {undecided:,}?" if undecided else text
 

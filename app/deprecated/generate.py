@@ -40,7 +40,8 @@ def generation_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     """Return the random scenarios, smallest first."""
-    count, protocol = options["generate"] or 0, options["protocol"] or "mft-pubsub"
+    count = options["generate"] or 0
+    protocol = options["protocol"] or "mft-pubsub"
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
     bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
@@ -66,7 +67,9 @@ def find_failing_scenario(
 ) -> tuple[Scenario, str] | None:
     """Report and return the smallest drawn scenario that fails, with the violated property."""
     report.warn("warning: --generate is deprecated; use `check --enumerate` or `sweep --generate`")
-    scenarios, runs, seed = draw_scenarios(options), options["examples"], options["seed"]
+    scenarios = draw_scenarios(options)
+    runs = options["examples"]
+    seed = options["seed"]
 
     def violated(scenario: Scenario, properties: tuple[str, ...]) -> list[str]:
         system = load_target(scenario, {**options, "properties": properties})

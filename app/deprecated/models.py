@@ -46,7 +46,8 @@ def adapt_model(model: Model) -> Model:
         raise ModelError(
             f"roamcheck.model takes a roamcheck.model.interface.Model, not {type(model).__name__}"
         )
-    slots, names = len(model.layout.slots), [prop.name for prop in model.properties]
+    slots = len(model.layout.slots)
+    names = [prop.name for prop in model.properties]
     if not model.initial_states or any(len(state) != slots for state in model.initial_states):
         raise ModelError(
             f"{model.name}: expected at least one initial state, each of {slots} values"

@@ -40,7 +40,9 @@ class ModelAssertions:
     """A model under test. Each assertion returns `self`, so that they can be chained."""
 
     def __init__(self, item: pytest.Item, load: Callable[[], System], engine: EngineChoice) -> None:
-        self._item, self._load, self._engine = item, load, engine
+        self._item = item
+        self._load = load
+        self._engine = engine
         self.is_used = False
 
     @cached_property
@@ -117,7 +119,8 @@ class ModelAssertions:
         return result.why_not_holds(name)
 
     def _why_not_violated(self, within: int | None, name: str) -> str | None:
-        prop, problem = self.result[name], self.result.why_not_violated(name, within)
+        prop = self.result[name]
+        problem = self.result.why_not_violated(name, within)
         if problem and prop.failed and not prop.shortest:
             return self._unreduced().why_not_violated(name, within)
         return problem
@@ -126,7 +129,8 @@ class ModelAssertions:
         """Save the counterexamples, and fail with every problem that `why_not` reports."""
         problems = []
         for name in names:
-            problem, prop = why_not(name), self.result[name]
+            problem = why_not(name)
+            prop = self.result[name]
             path = self._save(name, prop.trace) if prop.failed and prop.trace else None
             if problem is not None:
                 problems.append(problem if path is None else f"{problem}\ntrace: {path}")

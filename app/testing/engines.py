@@ -46,7 +46,8 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     """Return the result, reusing it across the tests of a process if the sources are known."""
     if (why := system.why_not_applicable()) is not None:
         raise UsageError(f"{system.name} does not apply to this protocol: {why}")
-    results, digest = config.stash.setdefault(RESULTS, {}), system.digest()
+    results = config.stash.setdefault(RESULTS, {})
+    digest = system.digest()
     # Python code can depend on more than its sources, for example on a monkeypatched value.
     is_cacheable = digest is not None and system.required_target is None
     key = digest, system.selected, choice
@@ -96,7 +97,8 @@ def warn_unused_flags(config: pytest.Config, engine: str) -> None:
     """
     warned = config.stash.setdefault(WARNED, set())
     for flag, engines in ENGINES_BY_FLAG.items():
-        value, text = config.getoption(flag), f"{flag} has no effect on tests with {engine=}"
+        value = config.getoption(flag)
+        text = f"{flag} has no effect on tests with {engine=}"
         if value is None or value is False or engine in engines or text in warned:
             continue
         warned.add(text)
@@ -111,7 +113,8 @@ class TerminalLog(logging.Handler):
 
     def __init__(self, terminal: Any) -> None:
         super().__init__()
-        self.terminal, self.shown = terminal, set[str]()
+        self.terminal = terminal
+        self.shown = set[str]()
 
     def emit(self, record: logging.LogRecord) -> None:
         if (message := record.getMessage()) not in self.shown:

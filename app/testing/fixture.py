@@ -122,7 +122,8 @@ def marker_assertions(item: pytest.Item) -> ModelAssertions:
 
 def check_marker(item: pytest.Item) -> None:
     """Assert what the marker expects. A marker alone asserts every required property."""
-    options, assertions = marker_options(item), marker_assertions(item)
+    options = marker_options(item)
+    assertions = marker_assertions(item)
     holds, violated, within = map(options.get, EXPECTATIONS)
     if within is not None and not violated:
         fail(item, "@pytest.mark.roamcheck(within=…) also needs violated=…")

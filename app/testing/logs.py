@@ -21,7 +21,9 @@ class LogAssertions:
     """Assertions about a folder of logs. They fail with the output of `validate`."""
 
     def __init__(self, item: pytest.Item, folder: Path, target: Target | None) -> None:
-        self._item, self.folder, self.target = item, folder, target
+        self._item = item
+        self.folder = folder
+        self.target = target
         self.is_used = False
 
     @cached_property

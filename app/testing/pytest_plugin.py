@@ -163,10 +163,8 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
         if getattr(report, "when", None) == "call"
     )
     user_properties = [pair for report in reports for pair in report.user_properties]
-    folder, sampled = (
-        terminalreporter.config.option.roamcheck_traces,
-        sum(name == SAMPLED for name, _ in user_properties),
-    )
+    folder = terminalreporter.config.option.roamcheck_traces
+    sampled = sum(name == SAMPLED for name, _ in user_properties)
     if sampled:
         assertions = f"{sampled} holds() assertion{'' if sampled == 1 else 's'}"
         terminalreporter.write_line(

@@ -32,7 +32,8 @@ class ScenarioFile(pytest.File):
             raise self.CollectError(str(error)) from None
 
     def _items(self, scenario: Scenario, expectation: Expectation) -> Iterator[pytest.Item]:
-        protocol, readings = expectation.protocol, expectation.readings
+        protocol = expectation.protocol
+        readings = expectation.readings
         config = make_config(scenario, protocol=protocol, readings=readings)
         if (why := config.why_not_applicable()) is not None:
             raise UsageError(f"{os.path.relpath(self.path)}: cannot be checked: {why}")
@@ -57,12 +58,15 @@ class ScenarioItem(pytest.Item):
         self, *, title: str, load: Callable[..., System], expected: Expected, **keywords: Any
     ) -> None:
         super().__init__(**keywords)
-        self.title, self.load, self.expected = title, load, expected
+        self.title = title
+        self.load = load
+        self.expected = expected
         if self.config.pluginmanager.hasplugin("xdist"):  # one worker explores the scenario once
             self.add_marker(pytest.mark.xdist_group(str(self.path)))
 
     def runtest(self) -> None:
-        assertions, expected = ModelAssertions(self, self.load, EngineChoice()), self.expected
+        assertions = ModelAssertions(self, self.load, EngineChoice())
+        expected = self.expected
         try:
             if expected.violated:
                 assertions.violated(expected.property, within=expected.within)
@@ -82,7 +86,8 @@ class ScenarioItem(pytest.Item):
 
     def is_met_in_ideal_world(self) -> bool:
         result = ModelAssertions(self, partial(self.load, world="ideal"), EngineChoice()).result
-        name, within = self.expected.property, self.expected.within
+        name = self.expected.property
+        within = self.expected.within
         if name not in result.properties:
             return False
         return (

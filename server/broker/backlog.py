@@ -9,7 +9,8 @@ from roamcheck.spec.messages import EventId
 
 from . import content
 
-MAX_QUEUED_EVENTS, MAX_QUEUED_BYTES = 50_000, 1 << 26
+MAX_QUEUED_EVENTS = 50_000
+MAX_QUEUED_BYTES = 1 << 26
 
 
 class Backlog:

@@ -65,19 +65,26 @@ class Client:
                 raise UsageError(f"expected the path of a file, got {type(path).__name__}")
         if timeout is not None and not (isinstance(timeout, int | float) and timeout > 0):
             raise UsageError(f"timeout: expected seconds above 0, or None, got {show(timeout)}")
-        self._peers, self._secret = read_peers(peers), read_secret(secret_file)
+        self._peers = read_peers(peers)
+        self._secret = read_secret(secret_file)
         self._peers.address(broker)
         if name is not None and not (isinstance(name, str) and NAME.fullmatch(name)):
             raise UsageError(f"{show(name)}: {NAME_RULE}")
         if name in self._peers.addresses:
             raise UsageError(f"{name} is the name of a broker; choose another for the client")
-        self._id, self._numbers = secrets.token_hex(8), count()
-        self.name, self.broker, self.timeout = name or f"client-{self._id}", broker, timeout
-        self._is_durable, self._is_closed, self._error = name is not None, False, ""
+        self._id = secrets.token_hex(8)
+        self._numbers = count()
+        self.name = name or f"client-{self._id}"
+        self.broker = broker
+        self.timeout = timeout
+        self._is_durable = name is not None
+        self._is_closed = False
+        self._error = ""
         self._session = ClientSession(self.name, self._is_durable)
         self._dialler: asyncio.Task[None] | None = None
         self._attempt: AcknowledgedLink | None = None
-        self._dial_failure, self._closing = "", asyncio.Lock()
+        self._dial_failure = ""
+        self._closing = asyncio.Lock()
 
     async def publish(self, attributes: Mapping[str, Any], payload: Any = None) -> None:
         """Send an event with bytes or JSON data. Waits only while the send buffer is full."""
@@ -95,7 +102,8 @@ class Client:
 
     async def subscribe(self, content_filter: Mapping[str, Any]) -> None:
         """Add a filter. Unless disconnected, wait until every reachable broker applies it."""
-        text, state = content.encode_filter(content_filter), self._session.state
+        text = content.encode_filter(content_filter)
+        state = self._session.state
         if text not in state.wants:
             if len(state.wants) >= MAX_FILTERS:
                 raise UsageError(f"a client may have {MAX_FILTERS:,} filters")
@@ -128,9 +136,12 @@ class Client:
         if not isinstance(replay, bool):
             raise UsageError(f"replay: expected True or False, got {show(replay)}")
         self.disconnect()
-        self.broker, self._error, self._is_closed = broker, "", False
+        self.broker = broker
+        self._error = ""
+        self._is_closed = False
         dialler = self._dialler = asyncio.create_task(self._stay_connected())
-        self._session.is_discarding, self._session.is_leaving = not replay, False
+        self._session.is_discarding = not replay
+        self._session.is_leaving = False
         try:
             await self._synchronize()  # links are FIFO, so the missed events precede the echo
         finally:
@@ -147,7 +158,9 @@ class Client:
             self._dialler.cancel()
         if self._attempt:
             self._attempt.close()
-        self._dialler, self._attempt, self._dial_failure = None, None, ""
+        self._dialler = None
+        self._attempt = None
+        self._dial_failure = ""
         self._session.changed.set()
 
     async def wait_for_brokers(self) -> None:
@@ -185,7 +198,8 @@ class Client:
             await self.close()
             return
         # Neither hide the exception, nor delay Ctrl-C for a broker that is down.
-        session, closing = self._session, asyncio.create_task(self.close())
+        session = self._session
+        closing = asyncio.create_task(self.close())
         try:
             await asyncio.wait([closing], timeout=GRACE_SECONDS)
             while session.link and not closing.done():
@@ -257,9 +271,11 @@ class Client:
 
     async def _probe(self) -> int:
         """Return the number of reachable brokers if all have the current filters, else 0."""
-        session, token = self._session, self._next_id()
+        session = self._session
+        token = self._next_id()
         await self._until(lambda: session.link or not self._dialler)
-        link, sent = session.link, session.state.sent
+        link = session.link
+        sent = session.state.sent
         if link is None:
             return 0
         session.echoes[token] = ()

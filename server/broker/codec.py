@@ -49,7 +49,8 @@ def exactly(kind: type) -> Parser:
     return parse
 
 
-text, array = exactly(str), exactly(list)
+text = exactly(str)
+array = exactly(list)
 
 
 def integer(value: Any) -> Any:

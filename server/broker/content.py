@@ -45,9 +45,11 @@ class Event(NamedTuple):
 
 def encode_event(identifier: str, attributes: Mapping[str, Any], payload: Any) -> EventId:
     """Return an event's text. Raises UsageError."""
-    table, encoding = dict(filters.parse_attributes(attributes)), "json"
+    table = dict(filters.parse_attributes(attributes))
+    encoding = "json"
     if isinstance(payload, bytes | bytearray):
-        payload, encoding = b64encode(payload).decode(), "base64"
+        payload = b64encode(payload).decode()
+        encoding = "base64"
     require_json(payload, MAX_PAYLOAD_DEPTH)
     try:
         text = to_json([identifier, table, payload, encoding])

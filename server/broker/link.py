@@ -25,8 +25,10 @@ from .backlog import Backlog
 
 FORMAT = "roamcheck-broker/1"
 WINDOW = 16  # unacknowledged frames
-FRAME_MESSAGES, FRAME_BYTES = 128, 1 << 18  # a frame ends when it reaches either
-HEARTBEAT_SECONDS, MAX_MISSED_HEARTBEATS = 1.0, 15
+FRAME_MESSAGES = 128
+FRAME_BYTES = 1 << 18  # a frame ends when it reaches either
+HEARTBEAT_SECONDS = 1.0
+MAX_MISSED_HEARTBEATS = 15
 REDIAL_SECONDS = 0.2
 SLICE_SECONDS = 0.01  # a broker handles one link's input this long before it serves the others
 
@@ -44,15 +46,18 @@ class AcknowledgedLink:
     """One end of a link. Each end sends a greeting, then frames and acknowledgements."""
 
     def __init__(self, owner: Endpoint, dialled: str = "") -> None:
-        self.owner, self.dialled = owner, dialled
+        self.owner = owner
+        self.dialled = dialled
         self.wire = Connection(self.on_lines, lambda _: self.close(), self.on_reject)
         self.peer = self.session = self.error = self.dial_failure = ""
         self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
-        self.line, self.unsent = frames.FRESH, deque[Any]()
+        self.line = frames.FRESH
+        self.unsent = deque[Any]()
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
         self.requeued = Backlog()  # events that the client has handed back unread
         self.next_slice: asyncio.Handle | None = None
-        self.last_ack, self.missed_heartbeats = 1, 0
+        self.last_ack = 1
+        self.missed_heartbeats = 0
         self.is_flush_scheduled = False
         self.closed = asyncio.Event()
         self.loop = asyncio.get_running_loop()
@@ -79,7 +84,8 @@ class AcknowledgedLink:
             self.error = str(error)
             self.close()
         except OSError as error:
-            self.error, self.dial_failure = "", socket_error_text(error)
+            self.error = ""
+            self.dial_failure = socket_error_text(error)
             self.close()
 
     def greet(self, **hello: Any) -> None:
@@ -157,7 +163,8 @@ class AcknowledgedLink:
                 if number > self.line.first + len(self.line.unacknowledged):
                     raise ValueError("the acknowledged frame was never sent")
                 if number > self.line.first:
-                    self.line, self.missed_heartbeats = frames.apply_ack(self.line, Ack(number)), 0
+                    self.line = frames.apply_ack(self.line, Ack(number))
+                    self.missed_heartbeats = 0
             case _:
                 raise ValueError('expected {"frame": N, "messages": [...]} or {"ack": N}')
 
@@ -175,7 +182,8 @@ class AcknowledgedLink:
         A broker that handled a whole window at once could miss its heartbeats. Its peers would
         then reconnect and send the same window again, for ever.
         """
-        self.next_slice, deadline = None, monotonic() + SLICE_SECONDS
+        self.next_slice = None
+        deadline = monotonic() + SLICE_SECONDS
         self.schedule_flush()
         with self.rejecting_bad_input():
             while self.unhandled and not self.closed.is_set():

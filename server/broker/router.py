@@ -26,7 +26,8 @@ class Router:
         self, name: str, send: Callable[[str, Any], None], warn: Callable[[str], None]
     ) -> None:
         self.node = BrokerNode(ArrowBroker.fresh(BrokerId(name), (), (), (), None), FAMILY)
-        self.send, self.warn = send, warn
+        self.send = send
+        self.warn = warn
         self.backlogs = defaultdict[str, Backlog](Backlog)
 
     @property
@@ -52,7 +53,8 @@ class Router:
 
     def apply(self, node: BrokerNode, sends: Sends) -> None:
         """Adopt a handler's result."""
-        has_changed, self.node = node.own is not self.node.own, node
+        has_changed = node.own is not self.node.own
+        self.node = node
         for to, message in sends:
             if getattr(message, "event", None) is BACKLOG:
                 subscriber = message.targets[0] if isinstance(message, PubFor) else to

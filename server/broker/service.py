@@ -32,14 +32,18 @@ class BrokerService:
     def __init__(
         self, name: str, peers: Peers, secret: bytes | None, warn: Callable[[str], None]
     ) -> None:
-        self.name, self.peers, self.secret, self.warn = name, peers, secret, warn
+        self.name = name
+        self.peers = peers
+        self.secret = secret
+        self.warn = warn
         self.router = Router(name, self.send, warn)
         self.probes = Probes(self.router)
         self.links: dict[str, AcknowledgedLink] = {}
         # For each link with unacknowledged input, the links on which that input caused output.
         self.downstream: dict[AcknowledgedLink, set[AcknowledgedLink]] = {}
         self.receivers = set[AcknowledgedLink]()  # of the current message
-        self.last_error, self.is_stopped = "", False
+        self.last_error = ""
+        self.is_stopped = False
 
     async def serve(self, listener: socket.socket) -> None:
         """Serve until cancelled."""
@@ -60,7 +64,8 @@ class BrokerService:
         return auth.accept(wire, self.secret)
 
     async def stay_connected(self, parent: str) -> None:
-        address, tree = self.peers.address(parent), self.peers.tree_digest()
+        address = self.peers.address(parent)
+        tree = self.peers.tree_digest()
         failures = 0
         while True:
             link = AcknowledgedLink(self, parent)
@@ -86,7 +91,8 @@ class BrokerService:
             link.close()
             return
         self.validate_hello(link, hello)
-        peer, link.session = link.peer, codec.text(hello.get("session", ""))
+        peer = link.peer
+        link.session = codec.text(hello.get("session", ""))
         # The protocol assumes that both ends detect a disconnect before they reconnect.
         if previous := self.links.get(peer):
             if previous.session != link.session:
@@ -99,7 +105,8 @@ class BrokerService:
             link.greet(hello=self.name, version=version, brokers=len(self.peers.addresses))
             self.router.add_client(peer)
             return
-        link.allowed, link.wire.max_line_bytes = codec.BETWEEN_BROKERS, MAX_LINE_BYTES
+        link.allowed = codec.BETWEEN_BROKERS
+        link.wire.max_line_bytes = MAX_LINE_BYTES
         self.warn(f"the link to {peer} is up")
         if link.dialled:
             self.router.join(peer)

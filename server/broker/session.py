@@ -33,10 +33,12 @@ class ClientSession:
             )
         self.link: AcknowledgedLink | None = None  # once greeted
         self.broker_count = 0
-        self.inbox, self.outbox = Backlog(), deque[Pub]()
+        self.inbox = Backlog()
+        self.outbox = deque[Pub]()
         self.is_discarding = False  # while it attaches without replay
         self.is_leaving = False  # if so, new events stay unacknowledged, for the broker to keep
-        self.seen, self.seen_order = set[str](), deque[str]()
+        self.seen = set[str]()
+        self.seen_order = deque[str]()
         self.echoes: dict[str, tuple[int, ...]] = {}  # by token; empty while awaited
         self.changed = asyncio.Event()
 
@@ -62,7 +64,8 @@ class ClientSession:
     def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
         sent = max(self.state.sent, codec.integer(hello.get("version")))
         self.broker_count = codec.integer(hello.get("brokers"))
-        self.link, link.allowed = link, codec.TO_CLIENT
+        self.link = link
+        link.allowed = codec.TO_CLIENT
         previous = self.state.broker if sent else None  # a mere publisher needs no route
         state = replace(self.state, sent=sent, broker=previous)
         self.apply(clients.attach(state, BrokerId(link.peer), RULES))
@@ -91,7 +94,8 @@ class ClientSession:
     def requeueing(self, link: AcknowledgedLink) -> Iterator[None]:
         """Send the unread events back. If the block fails, they are readable again."""
         link.acknowledge()
-        self.is_leaving, events = True, [*self.inbox.drain()]
+        self.is_leaving = True
+        events = [*self.inbox.drain()]
         for event in events:
             link.send(codec.Requeue(event))
         try:
@@ -110,6 +114,7 @@ class ClientSession:
 
     def on_close(self, link: AcknowledgedLink) -> None:
         if link is self.link:
-            self.link, self.state = None, clients.detach(self.state)
+            self.link = None
+            self.state = clients.detach(self.state)
             self.outbox.extend(item for item in link.undelivered() if isinstance(item, Pub))
         self.changed.set()

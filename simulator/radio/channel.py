@@ -51,10 +51,14 @@ class RadioChannel:
         on_received: Callable[[int, Frame], None],
         on_transmitted: Callable[[Frame], None],
     ) -> None:
-        self.world, self.rng, self.schedule = world, rng, schedule
-        self.on_received, self.on_transmitted = on_received, on_transmitted
+        self.world = world
+        self.rng = rng
+        self.schedule = schedule
+        self.on_received = on_received
+        self.on_transmitted = on_transmitted
         self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, [sender][receiver]
-        self.noise, self.sensitivity = 10 ** (world.noise / 10), 10 ** (world.hears / 10)
+        self.noise = 10 ** (world.noise / 10)
+        self.sensitivity = 10 ** (world.hears / 10)
         self.queues: list[deque[Frame]] = [deque() for _ in range(nodes)]
         self.attempts = [0] * nodes
         self.busy = [False] * nodes  # contending or transmitting
@@ -98,7 +102,8 @@ class RadioChannel:
 
     def start_transmission(self, sender: int) -> None:
         self.accumulate_errors()
-        frame, power = self.queues[sender].popleft(), self.power[sender]
+        frame = self.queues[sender].popleft()
+        power = self.power[sender]
         receivers = range(len(power)) if frame.to is None else (frame.to,)
         transmission = Transmission(frame)
         for receiver in receivers:
@@ -132,7 +137,8 @@ class RadioChannel:
 
     def accumulate_errors(self) -> None:
         """Update the reception probabilities. Call it before the set of transmissions changes."""
-        bits, self.updated_at = (self.now - self.updated_at) * self.world.bits, self.now
+        bits = (self.now - self.updated_at) * self.world.bits
+        self.updated_at = self.now
         if not bits:
             return
         for transmission in self.transmissions:

@@ -41,7 +41,10 @@ class Experiment:
         algorithms: Mapping[str, ModuleType] | None = None,
         careful: Careful = CAREFUL,
     ) -> None:
-        self.configuration, self.world, self.now, self.sequence = configuration, world, 0.0, count()
+        self.configuration = configuration
+        self.world = world
+        self.now = 0.0
+        self.sequence = count()
         self.queue: list[Any] = []
         self.rng = rng = Random(f"{seed}")
         brokers = [f"b{n + 1}" for n in range(configuration.brokers)]
@@ -79,7 +82,8 @@ class Experiment:
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
         self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
         self.published_at: dict[str, float] = {}
-        self.duplicate_count, self.looping_events = 0, set[str]()
+        self.duplicate_count = 0
+        self.looping_events = set[str]()
         self.duplicates: list[tuple[str, str]] = []  # (event, subscriber)
         self.history: list[Attachment] = []
         self.move_nodes()

@@ -100,7 +100,9 @@ def as_moves(
             yield Move("", "attach", subscriber=entry.node, to=entry.to)
             home = entry.to
         else:
-            b, to, hop = entry.node, entry.to, hops[entry.node]
+            b = entry.node
+            to = entry.to
+            hop = hops[entry.node]
             hops[b] = to
             if to is None:
                 if hop is not None:

@@ -15,7 +15,9 @@ class RandomWaypoint:
     """The positions of nodes that move at constant speed in a square."""
 
     def __init__(self, nodes: int, side: float, world: RadioParameters, rng: Random) -> None:
-        self.side, self.world, self.rng = side, world, rng
+        self.side = side
+        self.world = world
+        self.rng = rng
         self.positions = [self.random_point() for _ in range(nodes)]
         self.waypoints = [self.random_point() for _ in range(nodes)]
         self.cells_per_side = int(side // world.cell) + 1
@@ -34,13 +36,16 @@ class RandomWaypoint:
                 if distance > remaining:
                     x, y = x + (gx - x) * remaining / distance, y + (gy - y) * remaining / distance
                     break
-                x, y, remaining = gx, gy, remaining - distance
+                x = gx
+                y = gy
+                remaining = remaining - distance
                 self.waypoints[k] = self.random_point()
             self.positions[k] = x, y
 
     def power(self) -> list[list[float]]:
         """Return the received power in mW, by sender and receiver. Every node transmits 1 mW."""
-        across, side = self.cells_per_side, self.world.cell
+        across = self.cells_per_side
+        side = self.world.cell
         cells = [int(x // side) * across + int(y // side) for x, y in self.positions]
         matrix: list[list[float]] = self.strength[np.ix_(cells, cells)].tolist()
         return matrix

@@ -61,10 +61,13 @@ class Mote:
     """A protocol node together with its link layer."""
 
     def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
-        self.name, self.node, self.env = name, node, env
+        self.name = name
+        self.node = node
+        self.env = env
         self.unacknowledged: dict[str, deque[Data]] = {}  # by receiver
         self.attempts: dict[str, int] = {}
-        self.sequence, self.last_received = count(1), dict[str, int]()
+        self.sequence = count(1)
+        self.last_received = dict[str, int]()
         self.link_epochs: dict[str, float] = {}  # when its links were opened
         self.migrations = 0
         self.silence_timeout = env.world.misses * env.world.period
@@ -141,7 +144,8 @@ class Mote:
 
     def disconnect(self, to: str) -> None:
         """Take the link down, and return its unacknowledged messages to the node."""
-        undelivered, self.attempts[to] = self.unacknowledged.pop(to, deque()), 0
+        undelivered = self.unacknowledged.pop(to, deque())
+        self.attempts[to] = 0
         if self.node.linked(to):
             self.handle("link_down", to)
         for data in undelivered:
@@ -170,7 +174,8 @@ class Mote:
         message = data.message
         if isinstance(message, EVENT_CARRIERS):
             message = after_hop(message)
-            event, hops = str(message.event), message.event.hops
+            event = str(message.event)
+            hops = message.event.hops
             self.env.record_hops(event, hops)
             if getattr(message, "to", None) == self.name or isinstance(self.node, SubscriberNode):
                 self.env.record_delivery(self.name, event, hops)
@@ -294,7 +299,8 @@ class ClientMote(Mote):
         self.buffered: list[str] = []  # events published while detached
 
     def on_beacon(self, sender: str, payload: Beacon) -> None:
-        member, beat = self.member, payload.beat
+        member = self.member
+        beat = payload.beat
         if self.keeps_next_hop(member.hop, sender):
             return
         better = member.hop is None or member.prefers(beat)

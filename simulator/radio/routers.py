@@ -19,7 +19,8 @@ class RouterMote(Mote):
         self, name: str, env: Environment, careful: Careful, recipients: tuple[str, ...]
     ) -> None:
         super().__init__(name, RfcRouter(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
-        self.recipients, self.timers = recipients, dict[str, int]()
+        self.recipients = recipients
+        self.timers = dict[str, int]()
 
     def handle(self, event: str, *arguments: Any) -> None:
         before = self.node

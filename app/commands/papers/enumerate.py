@@ -202,10 +202,8 @@ def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
     from roamcheck.checker.explorer.enumeration import generator
     from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
 
-    bounds, constraints = (
-        to_bounds(options),
-        tuple(parse_constraint(text) for text in options["where"]),
-    )
+    bounds = to_bounds(options)
+    constraints = tuple(parse_constraint(text) for text in options["where"])
     is_confirmed = options["yes"] or options["at_most"] is not None
     estimate = options["at_most"] or generator.estimate(
         bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
@@ -313,7 +311,9 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
     from roamcheck.model.scenario import to_toml
     from roamcheck.model.scenario.serializer import as_json_output
 
-    lines, start_time, count = report.JsonLines(json_to), monotonic(), 0
+    lines = report.JsonLines(json_to)
+    start_time = monotonic()
+    count = 0
 
     def show() -> int:
         nonlocal count
@@ -346,7 +346,9 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     from roamcheck.checker.explorer.enumeration import batch
     from roamcheck.checker.storage.files import require_writable_folder
 
-    lines, start_time, summary = report.JsonLines(json_to), monotonic(), batch.BatchSummary()
+    lines = report.JsonLines(json_to)
+    start_time = monotonic()
+    summary = batch.BatchSummary()
     written: dict[Cause, Path] = {}
     folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
 
@@ -367,7 +369,8 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
             check_interrupt()
         return summary.scenarios
 
-    code, seconds = run_enumeration(explore, options), monotonic() - start_time
+    code = run_enumeration(explore, options)
+    seconds = monotonic() - start_time
     complete = code is None and (
         options["at_most"] is None or summary.scenarios < options["at_most"]
     )
@@ -394,7 +397,9 @@ def write_examples(
     # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
     if folder is None or not summary.causes or options["mutant"] is not None:
         return {}
-    traces, saved, paths = TraceFolder(Path(folder)), dict[str, dict[str, Path]](), {}
+    traces = TraceFolder(Path(folder))
+    saved = dict[str, dict[str, Path]]()
+    paths = {}
     limits = EngineOptions(options["max_states"], options["max_depth"], reduce=False)
     for cause, example in summary.ranked_causes():
         name = example.scenario.name

@@ -111,7 +111,8 @@ def evaluate(
         if all(point["protocol"] == "aodv" for point in points):
             warn_unused(["reading"], "on aodv, which has no readings")
             warn_unused_by_aodv(evaluation.params)
-        jobs, figure_folder = [*evaluation.jobs(points)], local_folder("--figures", figures)
+        jobs = [*evaluation.jobs(points)]
+        figure_folder = local_folder("--figures", figures)
         warn_unused_readings((p["protocol"].partition(" ")[0] for p in points), evaluation.reading)
         with sweep_session(master, spark_properties(master, conf)) as session:
             store = open_store(out, session, SCHEMA)

@@ -60,7 +60,8 @@ class Evaluation:
             yield Job(key, number, point, seed, RUN_SECONDS)
 
     def __call__(self, job: Job) -> Row:
-        point, config = job.payload, self.config_at(job.payload)
+        point = job.payload
+        config = self.config_at(job.payload)
         record = run_record(config, int(point["seed"]))
         return {
             "configuration": config.configuration,

@@ -48,7 +48,8 @@ def diagnose(
             )
             result = api.check(loader.scenario_system(config), max_states=MAX_STATES, reduce=False)
             if (trace := result[prop].trace) is not None:
-                toml, path = folder / f"{stem}.toml", folder / f"{stem}.jsonl"
+                toml = folder / f"{stem}.toml"
+                path = folder / f"{stem}.jsonl"
                 write_text(toml, to_toml(config.effective_scenario()))
                 replace(trace, engine="simulator").save(path)
                 return Diagnosis(failure, trace.length, toml, path)

@@ -123,7 +123,9 @@ def prove_all(
         (name, *prover.select_readings(options["readings"], values, name))
         for name in prover.select_protocols(protocols, options["mutant"])
     ]
-    started, proofs, interrupted = time.monotonic(), [], False
+    started = time.monotonic()
+    proofs = []
+    interrupted = False
     with report.status() as observe:
         engine = prover.Prover(options["mutant"], started + options["timeout"], observe)
         try:

@@ -87,7 +87,8 @@ def scenarios_show(file: str, json_to: str | None) -> None:
 @common_options
 def scenarios_validate(files: tuple[str, ...], json_to: str | None) -> None:
     """Validate each scenario FILE and print its errors and warnings."""
-    lines, code = report.JsonLines(json_to), ExitCode.HOLDS
+    lines = report.JsonLines(json_to)
+    code = ExitCode.HOLDS
     for file in files:
         try:
             require_scenario(file, "scenarios validate")

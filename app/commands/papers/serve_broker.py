@@ -22,7 +22,8 @@ def serve_broker(
     """Run the broker `name` until it is interrupted. Exits with code 2 on bad input."""
     try:
         reject_options(MODEL_OPTIONS, f"applies to a model, not to an {REPAIRED} broker")
-        peers, secret = read_peers(peers_file), read_secret(secret_file)
+        peers = read_peers(peers_file)
+        secret = read_secret(secret_file)
         host, port = peers.address(name)
         for broker, (other_host, _) in peers.addresses.items():
             if secret is None and not is_loopback(other_host):

@@ -229,7 +229,7 @@ def not_applicable(info: PropertyInfo, protocol: Protocol) -> str | None:
 
 
 @dataclass(frozen=True, slots=True)
-class Universe:
+class DeclaredNames:
     """All identifiers that a scenario declares."""
 
     brokers: frozenset[BrokerId]
@@ -239,7 +239,7 @@ class Universe:
     events: frozenset[EventId]
 
 
-def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation | None:
+def well_formed_broker(i: Broker, declared: DeclaredNames, rules: Rules) -> Violation | None:
     """Check the type invariant of a broker's tables.
 
     All identifiers are declared, each (f, s) has at most one entry, and a next hop that is a client
@@ -249,7 +249,7 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation
     for f, z, s in i.routing:
         entry = (("broker", str(i.me)), ("entry", f"({f}, {z}, {s})"))
         if not (
-            _is_entry_well_formed(Entry(f, z, s), universe, rules)
+            _is_entry_well_formed(Entry(f, z, s), declared, rules)
             or (z == LOST and isinstance(i, ArrowBroker))
         ):
             return Violation("an entry names things that exist", entry)
@@ -257,11 +257,11 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation
             continue
         if (f, s) in seen:
             return Violation("at most one entry per (f, s)", entry)
-        if z not in universe.brokers and z not in (s, LOST):
+        if z not in declared.brokers and z not in (s, LOST):
             return Violation("a client interface in an entry is the entry's own subscriber", entry)
         seen.add((f, s))
     for s, z in i.directions if isinstance(i, ArrowBroker) else ():
-        if s not in universe.subscribers or z not in (*universe.brokers, s, LOST):
+        if s not in declared.subscribers or z not in (*declared.brokers, s, LOST):
             return Violation(
                 "a next hop leads to a broker, to its own subscriber or nowhere",
                 (("broker", i.me), ("P_i", f"{s}: {z}")),
@@ -272,13 +272,13 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation
                 (("broker", i.me), ("P_i", f"{s}: {z}")),
             )
     for s, stamp in i.timestamps:
-        if s not in universe.subscribers:
+        if s not in declared.subscribers:
             return Violation(
                 "a timestamp names a subscriber that exists",
                 (("broker", i.me), ("T_i", f"{s}: {stamp}")),
             )
     for s, events in i.queues:
-        if s not in universe.subscribers or not universe.events.issuperset(events):
+        if s not in declared.subscribers or not declared.events.issuperset(events):
             return Violation(
                 "a queue names things that exist",
                 (("broker", i.me), ("Q_i", f"{s}: {', '.join(events)}")),
@@ -287,33 +287,33 @@ def well_formed_broker(i: Broker, universe: Universe, rules: Rules) -> Violation
 
 
 def well_formed_channel(
-    messages: tuple[Message, ...], universe: Universe, rules: Rules
+    messages: tuple[Message, ...], declared: DeclaredNames, rules: Rules
 ) -> Violation | None:
     """Check that the messages use only declared identifiers."""
     for m in messages:
-        if not _is_message_well_formed(m, universe, rules):
+        if not _is_message_well_formed(m, declared, rules):
             return Violation("a message names things that exist", (("message", describe(m)),))
     return None
 
 
-def _is_entry_well_formed(entry: Entry, universe: Universe, rules: Rules) -> bool:
+def _is_entry_well_formed(entry: Entry, declared: DeclaredNames, rules: Rules) -> bool:
     """Return whether a routing entry's filter, next hop and subscriber are declared."""
     f, z, s = entry
-    named = s in universe.subscribers if rules.names_subscribers else not s
-    return f in universe.filters and named and (z in universe.brokers or z in universe.subscribers)
+    named = s in declared.subscribers if rules.names_subscribers else not s
+    return f in declared.filters and named and (z in declared.brokers or z in declared.subscribers)
 
 
-def _is_message_well_formed(m: Message, universe: Universe, rules: Rules) -> bool:
+def _is_message_well_formed(m: Message, declared: DeclaredNames, rules: Rules) -> bool:
     named = rules.names_subscribers or not isinstance(m, Sub | Uns)
-    declared: dict[Any, frozenset[Any]] = {
-        BrokerId: universe.brokers,
-        SubscriberId: universe.subscribers if named else frozenset({NOBODY}),
-        PublisherId: universe.publishers,
-        FilterId: universe.filters,
-        EventId: universe.events,
+    by_type: dict[Any, frozenset[Any]] = {
+        BrokerId: declared.brokers,
+        SubscriberId: declared.subscribers if named else frozenset({NOBODY}),
+        PublisherId: declared.publishers,
+        FilterId: declared.filters,
+        EventId: declared.events,
     }
     return all(
-        any(name in declared[id_type] for id_type in id_types) for id_types, name in identifiers(m)
+        any(name in by_type[id_type] for id_type in id_types) for id_types, name in identifiers(m)
     )
 
 

@@ -248,12 +248,12 @@ def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
 
 def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterator[Source]:
     """Yield the named scenarios, then the generated ones."""
-    from roamcheck.checker.pubsub.random_scenarios import Bounds
+    from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
     from roamcheck.checker.sweeps.scenarios.sources import generate_sources, load_sources
 
     yield from load_sources(scenarios)
     if options["generate"] is not None:
-        bounds = Bounds(
+        bounds = GenerationLimits(
             options["generate"], max(2, options["brokers"][-1]), max(1, options["subscribers"][-1])
         )
         yield from generate_sources(

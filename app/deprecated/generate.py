@@ -15,7 +15,7 @@ from roamcheck.app.options import (
     load_target,
 )
 from roamcheck.checker.explorer.sampling import search
-from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
+from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.model.scenario import Scenario, to_toml
@@ -44,7 +44,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     protocol = options["protocol"] or "mft-pubsub"
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
-    bounds = Bounds(count, options["brokers"], options["subscribers"], options["budget"])
+    bounds = GenerationLimits(count, options["brokers"], options["subscribers"], options["budget"])
     make = partial(draw_scenario, bounds=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
         scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(

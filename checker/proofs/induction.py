@@ -132,9 +132,9 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
 
     Works on both symbolic and concrete integers.
     """
-    world, universe, channels, return_slots = (
+    world, declared, channels, return_slots = (
         effect.slot_map.world,
-        effect.slot_map.existing,
+        effect.slot_map.declared,
         effect.slot_map.channels,
         effect.slot_map.returned,
     )
@@ -144,14 +144,14 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
                 effect,
                 effect.before[slot],
                 effect.after[slot],
-                universe,
+                declared,
                 properties,
                 is_volatile_crash(effect.step, b),
             )
     for slot in world.subscriber.values():
         if slot in effect.after:
             yield from subscriber_violations(
-                effect.before[slot], effect.after[slot], universe, properties
+                effect.before[slot], effect.after[slot], declared, properties
             )
     clocks = {
         s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
@@ -159,7 +159,7 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
     for slot, messages in effect.after.sent.items():
         for m in messages if slot in channels or slot in return_slots else ():
             if WELL_FORMED in properties and (
-                violation := p.well_formed_channel((m,), universe, world.rules)
+                violation := p.well_formed_channel((m,), declared, world.rules)
                 or misrouted_message(m, channels.get(slot), world)
             ):
                 yield WELL_FORMED, violation
@@ -180,7 +180,7 @@ def broker_violations(
     effect: StepEffect,
     before: Broker,
     after: Broker,
-    universe: p.Universe,
+    declared: p.DeclaredNames,
     properties: Sequence[str],
     was_erased: bool,
 ) -> Iterator[PropertyViolation]:
@@ -193,7 +193,7 @@ def broker_violations(
     changed = replace(after, **cast(Any, unchanged))
     world = effect.slot_map.world
     if WELL_FORMED in properties and (
-        violation := p.well_formed_broker(changed, universe, world.rules)
+        violation := p.well_formed_broker(changed, declared, world.rules)
     ):
         yield WELL_FORMED, violation
     if (
@@ -218,11 +218,11 @@ def broker_violations(
 
 
 def subscriber_violations(
-    before: Subscriber, after: Subscriber, universe: p.Universe, properties: Sequence[str]
+    before: Subscriber, after: Subscriber, declared: p.DeclaredNames, properties: Sequence[str]
 ) -> Iterator[PropertyViolation]:
     """Yield the violations in a subscriber's new state."""
     if WELL_FORMED in properties:
-        if after.wants is not before.wants and not universe.filters.issuperset(after.wants):
+        if after.wants is not before.wants and not declared.filters.issuperset(after.wants):
             yield (
                 WELL_FORMED,
                 Violation(
@@ -230,7 +230,7 @@ def subscriber_violations(
                     (("subscriber", before.me), ("wants", ", ".join(after.wants))),
                 ),
             )
-        if after.broker is not None and after.broker not in universe.brokers:
+        if after.broker is not None and after.broker not in declared.brokers:
             yield (
                 WELL_FORMED,
                 Violation(

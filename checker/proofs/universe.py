@@ -49,7 +49,7 @@ from roamcheck.spec.messages import (
     Timestamp,
     Uns,
 )
-from roamcheck.spec.properties import Universe as Existing
+from roamcheck.spec.properties import DeclaredNames
 from roamcheck.spec.protocols import PROTOCOLS, Protocol
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Broker, Subscriber
@@ -185,7 +185,7 @@ class SlotMap:
     """A world with its valid identifiers, channel slots and slots for returned messages."""
 
     world: World
-    existing: Existing
+    declared: DeclaredNames
     channels: Mapping[Slot, Channel]
     returned: frozenset[Slot]
 

@@ -140,9 +140,9 @@ def _with_event_sources(world: World, subscriber: int) -> tuple[int, ...]:
     return tuple(dict.fromkeys((subscriber, *world.event_source.values())))
 
 
-def universe_of(world: World) -> p.Universe:
+def universe_of(world: World) -> p.DeclaredNames:
     """Return all names that the scenario declares."""
-    return p.Universe(
+    return p.DeclaredNames(
         frozenset(world.broker),
         frozenset(world.subscriber),
         frozenset(world.publisher),
@@ -203,11 +203,15 @@ def _arrow(framed: bool, values: Values) -> Violation | None:
     return arrow(i, j, forward, backward)
 
 
-def _broker_well_formed(world: World, universe: p.Universe, values: Values) -> Violation | None:
+def _broker_well_formed(
+    world: World, universe: p.DeclaredNames, values: Values
+) -> Violation | None:
     return p.well_formed_broker(values[0], universe, world.rules)
 
 
-def _channel_well_formed(world: World, universe: p.Universe, values: Values) -> Violation | None:
+def _channel_well_formed(
+    world: World, universe: p.DeclaredNames, values: Values
+) -> Violation | None:
     return p.well_formed_channel(values[0], universe, world.rules)
 
 

@@ -25,7 +25,7 @@ _RECORDER = "__guard__"
 
 
 @dataclass(frozen=True, slots=True)
-class Guard:
+class PrintedGuard:
     """A condition of a printed algorithm."""
 
     module: str
@@ -57,7 +57,7 @@ class GuardCoverage:
     """Guard counters. Pass `algorithms` to `ScenarioConfig.model`, explore, then read `seen`."""
 
     def __init__(self) -> None:
-        self.seen: dict[Guard, GuardCounts] = {guard: GuardCounts() for guard in guards()}
+        self.seen: dict[PrintedGuard, GuardCounts] = {guard: GuardCounts() for guard in guards()}
         by_name = {guard.name(): counts for guard, counts in self.seen.items()}
 
         def record(name: str, value: object) -> object:
@@ -91,7 +91,7 @@ def uncovered_guards(
 
 
 @cache
-def guards() -> tuple[Guard, ...]:
+def guards() -> tuple[PrintedGuard, ...]:
     """Return the guards of all algorithms, in module and line order."""
     return tuple(
         guard for module in ALGORITHMS for guard in _run_instrumenter(module, source(module)).guards
@@ -115,7 +115,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
 
     def __init__(self, module: str) -> None:
         self.module, self.tags = module, tags(module)
-        self.guards: list[Guard] = []
+        self.guards: list[PrintedGuard] = []
         self.function = ""
         self.readings: set[str] = set()  # local variables derived from the readings
         self.where_clause_line: int | None = None  # in the current function
@@ -168,7 +168,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
         names = {node.id for node in ast.walk(test) if isinstance(node, ast.Name)}
         if test.lineno not in self.tags or names <= {"rules", *self.readings}:
             return test
-        guard = Guard(self.module, self.function, self.tags[test.lineno], ast.unparse(test))
+        guard = PrintedGuard(self.module, self.function, self.tags[test.lineno], ast.unparse(test))
         self.guards.append(guard)
         call = ast.Call(ast.Name(_RECORDER, ast.Load()), [ast.Constant(guard.name()), test], [])
         return ast.copy_location(call, test)

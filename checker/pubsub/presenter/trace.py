@@ -12,6 +12,7 @@ from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_l
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
 from roamcheck.checker.traces.changes import Change
+from roamcheck.checker.traces.export import itf_value
 from roamcheck.checker.traces.fates import (
     DELIVERED,
     DROPPED,
@@ -22,7 +23,9 @@ from roamcheck.checker.traces.fates import (
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.encoding import MAPS
 from roamcheck.model.interface import Model, State, Step, Value, step_input
+from roamcheck.model.pubsub.budget import ScenarioBudget
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.spec import properties
@@ -30,10 +33,10 @@ from roamcheck.spec.heartbeats import Heartbeat
 from roamcheck.spec.messages import EVENT_MESSAGES, describe
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+from roamcheck.spec.readings import SINCE_TIMESTAMP
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .changes import diff_states, format_slot
-from .itf import collection_field, is_field_used
 
 RECURRING_STATE = {
     properties.RECURRING_QUIESCENT: "this state",
@@ -269,3 +272,44 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
             for heartbeat in air.get(channel, ())[len(in_flight[channel]) :]:
                 in_flight[channel].append(TrackedMessage(*channel, heartbeat, step.number))
                 yield in_flight[channel][-1]
+
+
+# ---- ITF export ----------------------------------------------------------------------------------
+
+SET_FIELDS = {  # fields that the papers treat as sets, kept as sorted tuples
+    (Broker, "neighbours"),
+    (Broker, "subscribers"),
+    (Broker, "publishers"),
+    (Broker, "routing"),
+    (Subscriber, "wants"),
+    (Subscriber, "asked"),
+    (Subscriber, "owed"),
+    (Subscriber, "unwanted"),
+    (ScenarioBudget, "fired"),
+    (ScenarioBudget, "roaming"),
+    (Overlay, "tops"),
+}  # subclasses inherit their entries
+TIMESTAMP_REPLAY_FIELDS = ("histories", "last_timestamp", "timestamp", "since")
+
+
+def is_field_used(value: object, name: str, config: ScenarioConfig) -> bool:
+    """Return False for a field of an optional feature that the configuration does not use."""
+    if isinstance(value, Subscriber) and name == "published":
+        return bool(config.scenario.publishing_subscribers())
+    return name not in TIMESTAMP_REPLAY_FIELDS or config.readings.replay == SINCE_TIMESTAMP
+
+
+def collection_field(value: object, name: str, presenter: Presenter) -> dict[str, Any] | None:
+    """Encode field `name` of `value` in Apalache's Informal Trace Format (ITF) if its tuple
+    represents a set or a map; otherwise return None.
+    """
+    item = getattr(value, name)
+    if isinstance(value, Overlay) and name == "links":
+        return {"#set": [{"#tup": list(pair)} for pair in item]}
+    if any((kind, name) in SET_FIELDS for kind in type(value).__mro__):
+        return {"#set": [itf_value(member, presenter) for member in item]}
+    if any((kind, name) in MAPS for kind in type(value).__mro__):
+        return {
+            "#map": [[itf_value(key, presenter), itf_value(part, presenter)] for key, part in item]
+        }
+    return None

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide
-from roamcheck.checker.pubsub.random_scenarios import Bounds, draw_scenario
+from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.storage.files import FileError
 from roamcheck.model.scenario import Scenario, ScenarioError
@@ -48,7 +48,9 @@ def load_source(target: str) -> Source:
         return Source(target, None, str(error))
 
 
-def generate_sources(bounds: Bounds, seed: int, protocols: Sequence[str]) -> Iterator[Source]:
+def generate_sources(
+    bounds: GenerationLimits, seed: int, protocols: Sequence[str]
+) -> Iterator[Source]:
     """Yield scenarios drawn by Hypothesis, with moves that all `protocols` support.
 
     Raises EngineSetupError.

@@ -20,7 +20,7 @@ import pytest
 from roamcheck import check
 from roamcheck.app.cli import main
 from roamcheck.checker.loading.loader import scenario_system
-from roamcheck.checker.pubsub.random_scenarios import Bounds
+from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
 from roamcheck.checker.storage.files import FileError
@@ -182,7 +182,7 @@ def test_sweep_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> No
 
 def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
     def drawn(seed: int) -> list[Source]:
-        return list(generate_sources(Bounds(12), seed, ["mft-pubsub", "phoenix"]))
+        return list(generate_sources(GenerationLimits(12), seed, ["mft-pubsub", "phoenix"]))
 
     assert drawn(3) == drawn(3)
     assert drawn(3) != drawn(4)

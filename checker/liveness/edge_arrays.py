@@ -50,7 +50,10 @@ class EdgeArrays:
 
     def cyclic_sccs(self) -> Integers:
         """Return the SCC id of each state and of the target `count`; -1 if it is on no cycle."""
-        block, none = scc.Block(0, self.degree, self.target.view(np.uint32)), np.empty(0, np.int64)
+        block, none = (
+            scc.AdjacencyBlock(0, self.degree, self.target.view(np.uint32)),
+            np.empty(0, np.int64),
+        )
         alive = np.append(np.ones(self.count, np.uint8), np.uint8(0))
         states = scc.trim(scc.BlockGraph(lambda _: [block], none, none), alive)
         result = np.full(self.count + 1, -1, np.int32)

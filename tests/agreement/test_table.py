@@ -16,7 +16,7 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.compiled import workers
-from roamcheck.checker.engines.compiled.reduction import heuristic
+from roamcheck.checker.engines.compiled.reduction import reduced_search
 from roamcheck.checker.engines.compiled.storage import memory
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.checker.verdicts.verdict import Holds, Violated
@@ -174,7 +174,7 @@ def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypa
 
 @pytest.mark.parametrize(("keys", "engine"), list(cases("compiled")), indirect=["engine"])
 def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, keys, engine):
-    monkeypatch.setattr(heuristic, "MAX_FULLY_EXPANDED_RATIO", 2)  # always reduce
+    monkeypatch.setattr(reduced_search, "MAX_FULLY_EXPANDED_RATIO", 2)  # always reduce
     for key in keys:
         result = check(load_row(key), engine=engine)
         reduced, row = row_of(result), TABLE[key]

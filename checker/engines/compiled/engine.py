@@ -30,9 +30,7 @@ from .cycles.liveness import check_expanded, has_liveness
 from .cycles.quiescence import QuiescenceChecker
 from .cycles.termination import Cycles, check_termination, no_cycles
 from .kernels.jit import is_cache_complete
-from .reduction.heuristic import is_reduction_worthwhile
-from .reduction.proviso import run_to_completion
-from .reduction.shortest_paths import shorten
+from .reduction.reduced_search import is_reduction_worthwhile, run_to_completion, shorten
 from .search import CompiledSearch
 from .storage.checkpoint import Checkpoint
 from .storage.memory import NO_MEMORY

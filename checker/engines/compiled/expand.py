@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import numpy as np
 
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Guard, Model, Slot, Value
 
 from .candidates import Candidates, LookupCache
-from .guards import GuardTables
 from .kernels import expand as kernels
 from .kernels.arrays import I64, U8, U16, U32, Integers, StateVectors
+from .predicates import BatchFunction
 from .state_graph import StateGraph
 from .storage.memory import MemoryManager
 from .storage.store import Chunk
-from .tables.step_tables import GUARD_PASSES, GUARD_PRUNES
+from .tables.model_tables import Tables
+from .tables.step_tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES
 from .workers import MIN_PARALLEL_CHEAP_ROWS, MIN_PARALLEL_ROWS
 
 NO_STEPS = np.empty(0, np.uint16)
@@ -231,3 +234,43 @@ class BatchExpander(StateGraph):
             rows, ranges, per_row, len(self.model.steps)
         )
         return self.candidates
+
+
+class GuardTables:
+    """Evaluates `Step.guards` on batches of states, memoized.
+
+    The expansion kernel tests one column of a row before it fires a step, normally the budget. A
+    step with guards gets an extra column after the slots, which holds the outcome of those guards.
+    """
+
+    def __init__(self, tables: Tables) -> None:
+        self.tables = tables
+        # By guarded step: the two tests of each guard, which prunes if both are true.
+        self.tests = [
+            [self._tests(index, guard) for guard in tables.model.steps[index].guards]
+            for index in tables.guarded_steps
+        ]
+
+    def outcomes(self, rows: StateVectors) -> U8:
+        """Return a GUARD_* code for each state and guarded step.
+
+        As in `fire`, a guard is evaluated only where all earlier ones pass.
+        """
+        outcomes = np.full((len(self.tests), len(rows)), GUARD_PASSES, np.uint8)
+        for outcome, tests in zip(outcomes, self.tests, strict=True):
+            for applies, fails in tests:
+                codes = applies(rows, outcome == GUARD_PASSES)
+                if codes.any():
+                    outcome |= codes & GUARD_RAISES | fails(rows, codes == GUARD_PRUNES)
+        return outcomes.T
+
+    def _tests(self, step: int, guard: Guard) -> tuple[BatchFunction, BatchFunction]:
+        return (
+            self._memoize(step, (guard.slot,), lambda values: guard.applies(values[0])),
+            self._memoize(step, guard.predicate.reads, guard.predicate.fails),
+        )
+
+    def _memoize(
+        self, step: int, reads: tuple[Slot, ...], test: Callable[[tuple[Value, ...]], bool]
+    ) -> BatchFunction:
+        return BatchFunction(self.tables.values, reads, partial(self.tables.run_guard, step, test))

@@ -46,9 +46,9 @@ class CompiledSearch(BatchExpander):
     def __init__(
         self,
         model: Model,
-        max_states: int | None,
-        max_depth: int | None,
-        first: bool,
+        max_states: int | None = None,
+        max_depth: int | None = None,
+        first: bool = False,
         workers: int = 1,
         wide: bool = False,
         reduce: bool = False,
@@ -319,7 +319,7 @@ class CompiledSearch(BatchExpander):
     ) -> tuple[list[Callable[[], None]], Callable[[], None]]:
         """Return parallel tasks that write a batch's edges, and a function that then logs them."""
         # After a failed step the per-range counts are stale. Liveness checks on networks use a
-        # `Recording`.
+        # `RecordedGraph`.
         if expansion.failed is not None or (self.quiescence is not None and self.reduction is None):
             return [], lambda: None
         rows = len(expansion.batch)

@@ -20,7 +20,7 @@ from .cycles.quiescence import QuiescenceChecker
 from .estimate import estimate_total_states
 from .kernels.arrays import U64, Integers, Mask
 from .reduction.stubborn import Reduction
-from .storage.store import Chunk, Log, SpilledChunk
+from .storage.store import Chunk, SpillableLog, SpilledChunk
 from .storage.visited import VisitedSet
 from .tables.model_tables import Tables, tables_for
 from .workers import Workers
@@ -56,13 +56,13 @@ class StateGraph:
             self.reduction = (previous and previous.reduction) or Reduction(model)
         self.visited = VisitedSet(self.width, folder, self.starmap)
         # Per state: its BFS parent and incoming step (0 for initial states).
-        self.parent, self.arrival = Log(np.uint32, folder), Log(np.uint16, folder)
+        self.parent, self.arrival = SpillableLog(np.uint32, folder), SpillableLog(np.uint16, folder)
         # Per expanded state: its recorded out-degree and targets, and whether it was fully
         # expanded.
         self.degree, self.edges, self.full = (
-            Log(np.uint16, folder),
-            Log(np.uint32, folder, EDGE_BLOCK_SIZE),
-            Log(np.uint8, folder),
+            SpillableLog(np.uint16, folder),
+            SpillableLog(np.uint32, folder, EDGE_BLOCK_SIZE),
+            SpillableLog(np.uint8, folder),
         )
         self.logs = {
             "parents": self.parent,
@@ -73,7 +73,10 @@ class StateGraph:
         }
         # Per edge: its reaction or UNKNOWN_REACTION. Unavailable after resuming, because the memo
         # tables are not part of a checkpoint.
-        self.edge_reactions, self.has_edge_reactions = Log(np.uint16, folder, EDGE_BLOCK_SIZE), True
+        self.edge_reactions, self.has_edge_reactions = (
+            SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE),
+            True,
+        )
         # The table sizes, and the reactions that may lie on a cycle at those sizes.
         self.reversible_cache: tuple[tuple[int, int], Mask] | None = None
         # Edge sources and targets of the states re-expanded for the cycle proviso.
@@ -123,9 +126,11 @@ class StateGraph:
         """Return the recorded edges: those of protocol steps, or of all steps under reduction."""
         extents = self.extents()
 
-        def blocks(backwards: bool) -> Iterator[scc.Block]:
+        def blocks(backwards: bool) -> Iterator[scc.AdjacencyBlock]:
             for first, last, begin, end in reversed(extents) if backwards else extents:
-                yield scc.Block(first, self.degree.read(first, last), self.edges.read(begin, end))
+                yield scc.AdjacencyBlock(
+                    first, self.degree.read(first, last), self.edges.read(begin, end)
+                )
 
         return scc.BlockGraph(blocks, *self.extra_edges())
 

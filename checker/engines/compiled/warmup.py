@@ -27,7 +27,7 @@ from roamcheck.model.interface import (
 from .cycles.termination import check_termination
 from .kernels import visited
 from .kernels.jit import compiling, reporting_progress
-from .reduction.proviso import run_to_completion
+from .reduction.reduced_search import run_to_completion
 from .search import CompiledSearch
 from .storage.shard import shard_addresses
 

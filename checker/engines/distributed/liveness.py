@@ -9,7 +9,7 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.cycles.liveness import has_liveness
 from roamcheck.checker.engines.compiled.kernels.arrays import U64
-from roamcheck.checker.engines.compiled.storage.recording import Recording
+from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.engines.system_memory import available
 from roamcheck.checker.interrupts import check_interrupt
@@ -68,7 +68,7 @@ def load_expanded_states(search: DistributedSearch) -> tuple[Chunk, U64]:
 def regenerate_edges(search: DistributedSearch, states: Chunk) -> EdgeArrays:
     """Expand `states` again and return their edges."""
     local, fired = search.expander.search, np.zeros_like(search.fired)
-    recording = Recording(search.model)
+    recording = RecordedGraph(search.model)
     order = np.argsort(states.fingerprints[:, 0]).astype(np.int32)
     known = states.fingerprints[order, 0]
     may_leave, is_closed = search.bounded or search.levels[-1] > 0, True

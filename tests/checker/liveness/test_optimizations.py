@@ -62,7 +62,7 @@ def test_states_are_expanded_again_only_if_memory_is_short(share, expansions, mo
 
 
 def test_recorded_states_survive_wider_value_ids():
-    graph, candidates = recording.Recording(random_walk(0)), Candidates(1, 1, 1)
+    graph, candidates = recording.RecordedGraph(random_walk(0)), Candidates(1, 1, 1)
     candidates.start[:] = 0
     for first, value in enumerate([np.uint16(7), np.uint32(70_000), np.uint16(8)]):
         graph.record(

@@ -7,7 +7,7 @@ import numpy as np
 from roamcheck.checker.engines.compiled.expand import BatchExpander
 from roamcheck.checker.engines.compiled.kernels.arrays import StateVectors
 from roamcheck.checker.engines.compiled.reconstruct import look_up_targets, rebuild
-from roamcheck.checker.engines.compiled.storage.recording import Recording
+from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.liveness.arrays import ArrayGraph
 from roamcheck.checker.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.model.interface import Model
@@ -30,7 +30,7 @@ def check_expanded(
     return check_liveness(graph, is_constrained)
 
 
-def expand_again(search: BatchExpander, recording: Recording, count: int) -> StateVectors:
+def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) -> StateVectors:
     """Rebuild the first `count` states, add their edges to `recording` and return their vectors."""
     recording.clear()
     states = rebuild(search, np.arange(count))

@@ -12,7 +12,7 @@ import numpy as np
 from roamcheck.checker.engines.compiled.kernels.arrays import U8
 from roamcheck.checker.engines.compiled.kernels.expand import IS_FAIR, IS_NODE_STEP
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates
-from roamcheck.checker.engines.compiled.storage.recording import Recording
+from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.liveness.properties import LIVENESS, Path, finite_counterexample
 from roamcheck.checker.verdicts.verdict import Counterexample
@@ -29,7 +29,7 @@ class QuiescenceChecker:
         # The first violating state, by property name.
         self.violations: dict[str, int] = {}
         needs_graph = any(prop.kind in LIVENESS for prop in model.properties)
-        self.recording = Recording(model) if needs_graph else None
+        self.recording = RecordedGraph(model) if needs_graph else None
 
     def check_batch(self, predicates: BatchPredicates, batch: Chunk, enabled_flags: U8) -> bool:
         """Check the quiescent states of an expanded batch: those with no enabled node step.

@@ -27,7 +27,7 @@ from roamcheck.checker.engines.compiled.kernels.graph import (
 FULL_TRIM_STATES = 1 << 10  # graphs up to this size are trimmed to a fixed point
 
 
-class Block(NamedTuple):
+class AdjacencyBlock(NamedTuple):
     """The adjacency lists of consecutive states, starting with state `first`."""
 
     first: int
@@ -38,7 +38,7 @@ class Block(NamedTuple):
 class BlockGraph(NamedTuple):
     """A graph read through `blocks(backwards)`, plus a few extra edges as `source`, `target`."""
 
-    blocks: Callable[[bool], Iterable[Block]]
+    blocks: Callable[[bool], Iterable[AdjacencyBlock]]
     source: Integers
     target: Integers
 

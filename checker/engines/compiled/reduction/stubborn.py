@@ -8,7 +8,7 @@ A set T of steps is *stubborn* in a state if it contains:
 
 Any path to a quiescent state, and any fair infinite execution, must take a step of T, and the first
 such step commutes to the front. Exploring only T's enabled steps therefore reaches every quiescent
-state at the same depth. `proviso.py` ensures that no step is postponed forever.
+state at the same depth. The cycle proviso keeps any step from being postponed forever.
 
 Equivalent paths give each slot the same sequence of values, which preserves single-slot invariants.
 If an invariant reads several slots and its violation can be transient, steps that touch different

@@ -16,7 +16,7 @@ from .store import Chunk, byte_view
 MAX_MEMORY_SHARE = 0.25  # of what is available at the start; the search itself needs the rest
 
 
-class Recording:
+class RecordedGraph:
     """The vectors and edges of the first `count` states.
 
     They are stored in bytearrays, which grow without being copied.

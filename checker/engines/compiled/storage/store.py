@@ -70,7 +70,7 @@ def read(file: BinaryIO, offset: int, values: NDArray[Any]) -> NDArray[Any]:
     return values
 
 
-class Log:
+class SpillableLog:
     """An append-only integer array, stored in blocks so that growing copies nothing.
 
     Full blocks can spill to disk.

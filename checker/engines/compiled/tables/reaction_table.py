@@ -29,7 +29,7 @@ class Causes(dict[int, Exception]):
         return next(iter(self.values()))
 
 
-class ReactionTable(ValueTable):
+class InternedReactions(ValueTable):
     """The reactions of one model, and the results of their appends and budget costs."""
 
     def __init__(self, model: Model, wide: bool, views: int) -> None:

@@ -26,7 +26,7 @@ from roamcheck.model.interface import Disabled, Footprint, Model, Slot, StepKind
 from roamcheck.nodes.values.identity import identity
 
 from .column import Column
-from .reaction_table import ReactionTable
+from .reaction_table import InternedReactions
 from .value_table import Row
 
 GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES = 0, 1, 2  # outcomes of `Step.guards`, as bit flags
@@ -40,7 +40,7 @@ class CaseGroup(NamedTuple):
     ids: list[int]  # by outcome
 
 
-class StepTables(ReactionTable):
+class StepTables(InternedReactions):
     """The memoized steps of one model."""
 
     def __init__(self, model: Model, wide: bool, views: int) -> None:
@@ -162,7 +162,7 @@ class StepTables(ReactionTable):
         return self.lookup.put(self.guard_node.items[index], budget, code)
 
     def _add_guard_column(self, index: int, column: int) -> None:
-        """Make the kernel read the outcome of a step's guards from `column`; see `guards.py`."""
+        """Make the kernel read the outcome of a step's guards from `column`; see `GuardTables`."""
         step = self.model.steps[index]
         assert step.cost is None, "a step with guards cannot have a cost"
         assert not step.only_when_quiescent, "a step with guards cannot wait for quiescence"

@@ -17,7 +17,7 @@ from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled import search, workers
 from roamcheck.checker.engines.compiled.commit import build_new_states
 from roamcheck.checker.engines.compiled.kernels import visited
-from roamcheck.checker.engines.compiled.reduction.proviso import run_to_completion
+from roamcheck.checker.engines.compiled.reduction.reduced_search import run_to_completion
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.compiled.storage import memory
 from roamcheck.checker.pubsub.scenario_files import load_scenario
@@ -220,8 +220,8 @@ def test_interrupted_search_is_a_prefix_of_the_full_search(
 
     model = ideal_config(load_scenario("peers-b")).model()
     full, interrupted = (
-        CompiledSearch(model, None, None, False),
-        CompiledSearch(model, None, None, False, threads),
+        CompiledSearch(model),
+        CompiledSearch(model, workers=threads),
     )
     run_to_completion(full, None)
     monkeypatch.setattr(search, "build_new_states", commit_slowly)

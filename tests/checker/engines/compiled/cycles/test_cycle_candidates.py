@@ -14,7 +14,7 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled.cycles import cycle_candidates, scc
 from roamcheck.checker.engines.compiled.cycles.termination import dense_ranks
-from roamcheck.checker.engines.compiled.reduction.proviso import run_to_completion
+from roamcheck.checker.engines.compiled.reduction.reduced_search import run_to_completion
 from roamcheck.checker.engines.compiled.search import CompiledSearch
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.pubsub.scenario_files import load_scenario
@@ -39,7 +39,7 @@ TERMINATES = replace(never("endless", 0, lambda value: False, PropertyKind.RUN),
 
 def finished_search(model: Model, reduce: bool = False, workers: int = 1) -> CompiledSearch:
     """Return a search that has run until it was exhausted or stopped."""
-    search = CompiledSearch(model, None, None, False, workers, reduce=reduce)
+    search = CompiledSearch(model, workers=workers, reduce=reduce)
     with suppress(StopSearch):
         run_to_completion(search, None)
     return search

@@ -245,7 +245,7 @@ SPARK_OPTIONS = (
 )
 
 
-class Size(click.ParamType[int]):
+class ByteSize(click.ParamType[int]):
     """A number of bytes, written with the suffix K, M, G or T."""
 
     name = "size"

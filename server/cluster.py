@@ -7,8 +7,10 @@ informed. When a link goes down, the driver counts the messages that had been de
 from __future__ import annotations
 
 import asyncio
+import json
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from typing import Any
 
@@ -17,16 +19,69 @@ from roamcheck.model.network import Change, Heal, Partition
 from roamcheck.model.runtime.environment import Environment, local_change
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.runtime.moves import ACT, RuntimeMove
-from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.errors import ModelError, UsageError
 
 from .auth import dial
-from .control import Address, ControlConnection
 from .event_loop import control_codec
 from .node import DRIVER
-from .peers_file import format_address
-from .wire import json_line
+from .peers_file import Address, format_address
+from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 DETECTION_DELAY = 0.005  # seconds; the default maximum
+MAX_REPLY_BYTES = 1 << 30  # a node's whole log is one reply
+
+
+class ControlConnection:
+    """The driver's connection to a node."""
+
+    def __init__(self, name: str, on_notification: Callable[[str, str, Any], None]) -> None:
+        self.name = name
+        self.on_notification = on_notification
+        self.error = ""
+        self.replies = deque[asyncio.Future[Any]]()
+        self.wire = Connection(
+            self.on_lines,
+            lambda _: self.fail(f"the process of node {name} exited"),
+            lambda _, reason: self.fail(f"node {name}: {reason}"),
+        )
+        self.wire.max_line_bytes = MAX_REPLY_BYTES
+
+    def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        for line in lines:
+            try:
+                self.on_line(line)
+            except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+                wire.reject("malformed reply; expected `roamcheck serve` with the same model")
+
+    def on_line(self, line: bytes) -> None:
+        """Handle a reply or notification of the node."""
+        (kind, data), *_ = json.loads(line).items()
+        if kind == "re":
+            reply = self.replies.popleft()
+            if not reply.done():  # an interrupt cancels it
+                reply.set_result(data)
+        elif kind == "failed":
+            self.fail(data)
+        elif line.startswith(ERROR_PREFIX):
+            self.fail(f"node {self.name}: {error_text(line)}")
+        else:
+            self.on_notification(self.name, kind, data)
+
+    def fail(self, reason: str) -> None:
+        """Fail every pending and future request."""
+        self.error = self.error or reason
+        while self.replies:
+            reply = self.replies.popleft()
+            if not reply.done():
+                reply.set_exception(ModelError(self.error))
+
+    def request(self, command: str, **arguments: Any) -> asyncio.Future[Any]:
+        """Send a command and return its future reply. Raises ModelError if the node has failed."""
+        if self.error:
+            raise ModelError(self.error)
+        self.replies.append(asyncio.get_running_loop().create_future())
+        self.wire.send_line(json_line({"do": command, **arguments}))
+        return self.replies[-1]
 
 
 class Cluster:

@@ -15,7 +15,7 @@ from roamcheck.model.runtime.moves import ACT, RuntimeMove, runtime_moves
 from roamcheck.nodes.errors import ModelError
 
 from .cluster import Cluster
-from .control import Address
+from .peers_file import Address
 from .tcp_cluster import TcpCluster
 
 RESPONSE_TIMEOUT = 5  # seconds, as are the following

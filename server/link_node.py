@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from .node import Node
+from .node import SocketNode
 from .wire import Connection, Link
 
 
-class LinkNode(Node):
+class LinkNode(SocketNode):
     def poll_links(self) -> bool:
         return sum(map(self.deliver_next, [*self.links.values()])) > 0
 

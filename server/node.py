@@ -24,7 +24,7 @@ WELCOME_PREFIX = b'{"welcome":'
 CONTROL_PREFIXES = ACK_PREFIX, WELCOME_PREFIX, ERROR_PREFIX
 
 
-class Node(NodeLoop):
+class SocketNode(NodeLoop):
     """Subclasses decide what happens when a socket opens or closes."""
 
     secret: bytes | None = None

@@ -13,8 +13,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import printable, show
 
-from .control import Address
-
+Address = tuple[str, int]  # host and port
 MAX_FILE_BYTES = 1 << 20
 EXAMPLE = 'b1 = "127.0.0.1:7001"'
 HOST_NAME = re.compile(r"[\w.-]+")

@@ -15,16 +15,16 @@ from roamcheck.model.runtime.faults import uses_tcp
 from roamcheck.model.runtime.log import NodeConfig
 
 from .auth import accept
-from .control import Address
 from .link_node import LinkNode
-from .node import Node
+from .node import SocketNode
+from .peers_file import Address
 from .tcp_node import TcpNode
 
 LOOPBACK = ("127.0.0.1", 0)
 TASKS = set[Any]()  # asyncio holds only weak references to tasks
 
 
-def make_node(name: str, config: NodeConfig, secret: bytes | None = None) -> Node:
+def make_node(name: str, config: NodeConfig, secret: bytes | None = None) -> SocketNode:
     """Return a node that uses the network's transport."""
     node = TcpNode(name, config) if uses_tcp(config.layout) else LinkNode(name, config)
     node.secret = secret
@@ -77,7 +77,7 @@ def run_child(
     asyncio.run(serve(make_node(name, config, secret), listener))
 
 
-async def serve(node: Node, listener: socket.socket) -> None:
+async def serve(node: SocketNode, listener: socket.socket) -> None:
     """Accept connections for `node` until cancelled."""
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(

@@ -11,9 +11,8 @@ from roamcheck.model.compiler.dialling import serve
 from roamcheck.model.network import Change
 
 from .auth import AuthenticationError
-from .control import Address
-from .node import WELCOME_PREFIX, Node
-from .peers_file import format_address
+from .node import WELCOME_PREFIX, SocketNode
+from .peers_file import Address, format_address
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 CONNECT_TIMEOUT = 5  # seconds, as are the following
@@ -22,7 +21,7 @@ MAX_RETRY_INTERVAL = 1.0
 POLL_INTERVAL = 0.005
 
 
-async def manage_links(node: Node, addresses: Mapping[str, Address]) -> None:
+async def manage_links(node: SocketNode, addresses: Mapping[str, Address]) -> None:
     """Keep up the initial links to nodes listed before this one, and serve its requests."""
     names = [*addresses]
     peers = filter(node.node.state.linked, names[: names.index(node.name)])
@@ -32,7 +31,7 @@ async def manage_links(node: Node, addresses: Mapping[str, Address]) -> None:
     )
 
 
-async def try_connect(node: Node, address: Address) -> Connection | None:
+async def try_connect(node: SocketNode, address: Address) -> Connection | None:
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT):  # `wait_for` can swallow a cancellation
             return await node.connect(*address)
@@ -42,19 +41,19 @@ async def try_connect(node: Node, address: Address) -> Connection | None:
         return None
 
 
-def awaits_socket(node: Node, peer: str) -> bool:
+def awaits_socket(node: SocketNode, peer: str) -> bool:
     """Return whether an initial link has not been connected yet."""
     is_linked = peer != node.name and node.node.state.linked(peer)
     return node.driver is None and is_linked and node.link(peer).wire is None
 
 
-def should_dial(node: Node, peer: str) -> bool:
+def should_dial(node: SocketNode, peer: str) -> bool:
     """Return whether an initial link is missing, and the node neither wants nor handles that."""
     is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.requests)
     return awaits_socket(node, peer) or (node.driver is None and is_lost)
 
 
-async def maintain_link(node: Node, peer: str, address: Address) -> None:
+async def maintain_link(node: SocketNode, peer: str, address: Address) -> None:
     """Dial a neighbour whenever its link is missing, with exponential back-off."""
     pause = RETRY_INTERVAL
     while node.driver is None:
@@ -66,7 +65,7 @@ async def maintain_link(node: Node, peer: str, address: Address) -> None:
         pause = min(1.25 * pause, MAX_RETRY_INTERVAL)
 
 
-async def offer_link(node: Node, peer: str, wire: Connection) -> None:
+async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
     """Adopt a socket if the peer welcomes it. A peer that closed the link on purpose does not."""
 
     def on_reply(wire: Connection, lines: list[bytes]) -> None:
@@ -96,13 +95,13 @@ async def offer_link(node: Node, peer: str, wire: Connection) -> None:
         wire.transport.close()
 
 
-async def serve_requests(node: Node, addresses: Mapping[str, Address]) -> None:
+async def serve_requests(node: SocketNode, addresses: Mapping[str, Address]) -> None:
     while node.driver is None and node.layout.policy.has_dialling:
         has_failed = node.requests and not await serve_first(node, addresses)
         await asyncio.sleep(RETRY_INTERVAL if has_failed else POLL_INTERVAL)
 
 
-async def serve_first(node: Node, addresses: Mapping[str, Address]) -> bool:
+async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> bool:
     """Serve the first `Open` and `Close` request. Return False if a peer could not be reached."""
     before, _ = serve(node.name, node.requests, node.node.state.links, ())
     if any(awaits_socket(node, peer) for _, peer in before.falls if peer in addresses):

@@ -12,7 +12,7 @@ from typing import Any
 from roamcheck.model.compiler.dialling import without_close
 from roamcheck.model.network import Change, Crash
 
-from .node import Node
+from .node import SocketNode
 from .wire import Connection, LineCodec, Link
 
 
@@ -40,7 +40,7 @@ class TcpLink(Link):
             self.wire.half_close()
 
 
-class TcpNode(Node):
+class TcpNode(SocketNode):
     def reset(self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0) -> None:
         super().reset(initial, seed, loses, delay)
         self.connections: list[TcpLink] = []  # until `link_down`

@@ -29,7 +29,7 @@ TIMEOUTS = ("timeout", "timeout too early")
 Timer = tuple[str, str]  # node and name
 
 
-class Event(NamedTuple):
+class ScheduledEvent(NamedTuple):
     """What has one deadline. Its steps are a handler's alternatives, or the places of a fault."""
 
     action: str
@@ -45,7 +45,7 @@ class Agenda:
 
     state: State
     enabled: Sequence[int]
-    events: Mapping[Event, list[int]]  # with their steps
+    events: Mapping[ScheduledEvent, list[int]]  # with their steps
     queues: Mapping[QueueKey, int]  # the lengths of those that are not empty
     timers: Mapping[Timer, Span]  # their durations, if they start in this state
     restarts: dict[int, list[Timer]] = field(default_factory=dict)  # by step, on first use
@@ -74,7 +74,7 @@ class EventTable:
         }
 
     def agenda(self, state: State, enabled: Sequence[int]) -> Agenda:
-        events: dict[Event, list[int]] = {}
+        events: dict[ScheduledEvent, list[int]] = {}
         for index in enabled:
             step = self.model.steps[index]
             is_loss = step.kind is StepKind.LOSS and index not in self.timer_owners
@@ -87,12 +87,13 @@ class EventTable:
         }
         return Agenda(state, enabled, events, self.queues.lengths(state), timers)
 
-    def event(self, index: int, state: State) -> Event:
+    def event(self, index: int, state: State) -> ScheduledEvent:
         """Return the event of an enabled step. It does not depend on how branches are numbered."""
         step = self.model.steps[index]
         owner = self.timer_owners.get(index)
         if step.kind is StepKind.MAY and (budget := dict(step.arguments).get("budget")):
-            return Event(step.action, (), budget)  # more nodes must not make faults come sooner
+            # One event for the whole budget: more nodes must not make faults come sooner.
+            return ScheduledEvent(step.action, arguments=(), subject=budget)
         queue = self.queues.source(step, state)
         subject: Any = None
         has_subject = step.action in ("deliver", "act") or owner is not None
@@ -103,7 +104,7 @@ class EventTable:
                 subject = error.call
         arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
         timer = None if owner is None else (owner, subject)
-        return Event(step.action, arguments, subject, queue, timer)
+        return ScheduledEvent(step.action, arguments, subject, queue, timer)
 
     def durations(self, node: Any) -> Mapping[str, Span]:
         if self.tick:  # as the model has rounded them

@@ -17,7 +17,7 @@ from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.model.network import ALL
 
-from .events import Agenda, Event, EventTable, Timer
+from .events import Agenda, EventTable, ScheduledEvent, Timer
 from .queues import QueueKey
 from .timing import DEFAULT_LATENCY, DIGITS, Span, Timing, sample
 
@@ -37,8 +37,8 @@ class Scheduler:
         self.now = 0.0
         self.end = timing.most
         self.simultaneous = 0
-        self.moves_made: set[Event] = set()
-        self.deadlines: dict[Event, float] = {}
+        self.moves_made: set[ScheduledEvent] = set()
+        self.deadlines: dict[ScheduledEvent, float] = {}
         self.arrivals: dict[QueueKey, list[float]] = {}
         self.timers: dict[Timer, float] = {}
 
@@ -57,7 +57,7 @@ class Scheduler:
             return self.table.tick_step
         return self.take(self.pick([e for e, due in self.deadlines.items() if due == time]), agenda)
 
-    def take(self, event: Event, agenda: Agenda) -> int:
+    def take(self, event: ScheduledEvent, agenda: Agenda) -> int:
         """Return one of the event's steps, and drop the deadlines that it ends."""
         index = self.pick(agenda.events[event])
         del self.deadlines[event]
@@ -74,7 +74,7 @@ class Scheduler:
             self.timers.pop(timer, None)
         return index
 
-    def extends_run(self, event: Event, step: Step) -> bool:
+    def extends_run(self, event: ScheduledEvent, step: Step) -> bool:
         """Return whether it is a new listed move, or a fault or recovery with a finite budget."""
         arguments = dict(step.arguments)
         layout = self.table.layout
@@ -117,7 +117,7 @@ class Scheduler:
                 running[timer] = self.after(low if low == high else sample((low, high), self.rng))
             self.timers[timer] = running[timer]
 
-    def deadline(self, event: Event, agenda: Agenda) -> float:
+    def deadline(self, event: ScheduledEvent, agenda: Agenda) -> float:
         if event.queue is not None:
             return self.arrivals[event.queue][0]
         if event.timer is not None:

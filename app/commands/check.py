@@ -12,8 +12,8 @@ import click
 from roamcheck.app import report
 from roamcheck.app.options import (
     BOTH_WORLDS,
+    ByteSize,
     CheckOptions,
-    Size,
     config_options,
     given_options,
     json_option,
@@ -113,7 +113,7 @@ class CheckCommand(click.Command):
 )
 @click.option(
     "--max-memory",
-    type=Size(),
+    type=ByteSize(),
     metavar="SIZE",
     help="Spill states to disk above SIZE of memory, such as 4G or 800M.",
 )

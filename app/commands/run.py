@@ -36,9 +36,8 @@ from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Verdict, Violate
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 from roamcheck.server.auth import new_secret
-from roamcheck.server.control import Address
 from roamcheck.server.driver import Driver, RunRecord, RunTiming
-from roamcheck.server.peers_file import read_addresses
+from roamcheck.server.peers_file import Address, read_addresses
 from roamcheck.server.processes import start, start_tasks
 from roamcheck.server.secret import read_secret
 from roamcheck.simulator.timing import Span

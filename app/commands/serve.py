@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import signal
 import socket
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Coroutine, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.listening import open_listener, serve_until_signal
 from roamcheck.app.options import (
     common_options,
     load_target,
@@ -27,18 +29,17 @@ from roamcheck.checker.storage.files import FileError, require_writable_folder
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.nodes.errors import ModelError, RoamcheckError
-from roamcheck.server.control import Address
-from roamcheck.server.node import Node
-from roamcheck.server.peers_file import read_addresses
+from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.server.broker.peers import is_loopback, read_peers
+from roamcheck.server.broker.service import BrokerService
+from roamcheck.server.node import SocketNode
+from roamcheck.server.peers_file import Address, format_address, read_addresses
 from roamcheck.server.processes import make_node
 from roamcheck.server.processes import serve as listen
-from roamcheck.server.secret import read_secret
+from roamcheck.server.secret import VARIABLE, read_secret
 from roamcheck.server.standalone import manage_links
-from roamcheck.server.wire import json_line
+from roamcheck.server.wire import json_line, socket_error_text
 from roamcheck.spec.readings import REPAIRED
-
-from .papers.serve_broker import serve_broker
 
 STUBS = click.option(
     "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."
@@ -51,6 +52,7 @@ NO_SECRET = (
     "warning: no secret is set, so anyone who can connect controls a node;"
     " use --secret-file or ROAMCHECK_SECRET"
 )
+MODEL_OPTIONS = ("protocol", "readings", "reading", "mutant", "given", "stubs", "log")
 
 
 @click.command(epilog="Example: roamcheck serve broker-migration b1 --peers peers.toml")
@@ -126,6 +128,32 @@ def serve(
         journal.close()
 
 
+def serve_broker(
+    name: str, peers_file: str, secret_file: str | None, lines: report.JsonLines
+) -> None:
+    """Run the broker `name` until it is interrupted. Exits with code 2 on bad input."""
+    try:
+        reject_options(MODEL_OPTIONS, f"applies to a model, not to an {REPAIRED} broker")
+        peers = read_peers(peers_file)
+        secret = read_secret(secret_file)
+        host, port = peers.address(name)
+        for broker, (other_host, _) in peers.addresses.items():
+            if secret is None and not is_loopback(other_host):
+                raise UsageError(
+                    f"{broker} is not on loopback, so a secret is required;"
+                    f" use --secret-file or {VARIABLE}"
+                )
+        listener = open_listener((host, port))
+        lines.add({"node": name, "at": [host, port]})
+        lines.close()
+    except RoamcheckError as error:
+        lines.add({"name": REPAIRED, "error": str(error)})
+        sys.exit(refuse(error))
+    service = BrokerService(name, peers, secret, lambda text: report.warn(f"{name}: {text}"))
+    with listener:
+        serve_until_signal(service.serve(listener), name, (host, port), lines.quiet)
+
+
 def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:
     """Apply `--stubs`. Raises UsageError if it would have no effect."""
     if not any(stub_names(config.layout) for config in configs.values()):
@@ -134,7 +162,7 @@ def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str,
 
 
 async def serve_forever(
-    node: Node, listener: socket.socket, addresses: Mapping[str, Address]
+    node: SocketNode, listener: socket.socket, addresses: Mapping[str, Address]
 ) -> None:
     """Accept connections and dial the node's peers."""
     if node.secret is None:
@@ -146,7 +174,7 @@ async def serve_forever(
 class RequiredLog:
     """A node's log. The command stops rather than take a step that it cannot write down."""
 
-    def __init__(self, node: Node, path: Path) -> None:
+    def __init__(self, node: SocketNode, path: Path) -> None:
         self.node = node
         is_scenario = isinstance(node.layout, World)
         restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}
@@ -172,3 +200,48 @@ class RequiredLog:
             self.node.journal = None  # no step while the loop closes
             text = f"{self.writer.path}: cannot write the log: {error.strerror}"
             sys.exit(refuse(FileError(text)))
+
+
+def open_listener(address: Address) -> socket.socket:
+    """Return a listening socket. Raises FileError."""
+    try:
+        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+        return socket.create_server(address, family=family)
+    except OSError as error:
+        reason = socket_error_text(error)
+        raise FileError(f"{format_address(address)}: cannot listen there: {reason}") from None
+
+
+def serve_until_signal(
+    server: Coroutine[Any, Any, None], node: str, address: Address, is_quiet: bool
+) -> None:
+    """Announce that the node listens, and run it until SIGINT, SIGTERM or SIGHUP."""
+    with suppress(KeyboardInterrupt, asyncio.CancelledError), asyncio.Runner() as runner:
+        task = runner.get_loop().create_task(server)
+        with cancelled_by_signals(task):
+            if not is_quiet:
+                text = f"{node} listens at {format_address(address)}; Ctrl-C stops it"
+                report.say(text, flush=True)
+            runner.get_loop().run_until_complete(task)
+
+
+@contextmanager
+def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
+    """Let a signal stop the task between two steps. A second one interrupts a stuck handler."""
+    numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+    previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}
+
+    def restore() -> None:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+    def cancel(*_: object) -> None:
+        restore()
+        task.get_loop().call_soon_threadsafe(task.cancel)
+
+    for number in previous:
+        signal.signal(number, cancel)
+    try:
+        yield
+    finally:
+        restore()

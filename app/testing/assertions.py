@@ -17,6 +17,8 @@ from typing import NoReturn, Self, TypeVar
 import pytest
 
 from roamcheck.app import api
+from roamcheck.checker.loading.loader import Target
+from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.checker.result import PropertyName, Result, property_name
 from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.storage.files import write_text
@@ -24,12 +26,13 @@ from roamcheck.checker.storage.manifests import NewerVersionError
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import enabled_steps
 from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, UsageError
 
 from .engines import EngineChoice, cached_result
-from .names import SAMPLED, TRACE
+from .pytest_plugin import SAMPLED, TRACE
 
 T = TypeVar("T")
 WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has written
@@ -179,6 +182,44 @@ class ModelAssertions:
                 self._item,
                 f"{name} is still violated by the saved counterexample\n{trace}\ntrace: {path}",
             )
+
+
+class LogAssertions:
+    """Assertions about a folder of logs. They fail with the output of `validate`."""
+
+    def __init__(self, item: pytest.Item, folder: Path, target: Target | None) -> None:
+        self._item = item
+        self.folder = folder
+        self.target = target
+        self.is_used = False
+
+    @cached_property
+    def result(self) -> ValidationResult:
+        self.is_used = True
+        return call_or_fail(self._item, api.validate, self.folder, self.target)
+
+    def is_a_run(self) -> Self:
+        """Assert that the logs are a complete execution of the model."""
+        if self.result.verdict is not Conformance.RUN:
+            fail(self._item, f"{self.folder}: {self.result}")
+        return self
+
+    def holds(self, *names: PropertyName) -> Self:
+        """Assert that the run violates none of the properties; by default, no required one."""
+        if self.result.verdict is Conformance.NONE or self.result.explanation.gave_up:
+            self.is_a_run()
+        known = [*(prop.name for prop in self.result.model.properties), NO_EXCEPTION]
+        for name in [*map(property_name, names)] or filter(self.result.system.is_required, known):
+            if name not in known:
+                fail(self._item, f"unknown property {name!r}; choose from {', '.join(known)}")
+            if name in self.result.undecided:
+                fail(self._item, f"{self.folder}: {self.result}")
+            if name in self.result.violations:
+                step, violation = self.result.violations[name]
+                fail(
+                    self._item, f"{self.folder}: {name} is violated after step {step}: {violation}"
+                )
+        return self
 
 
 def why_not_executable(steps: Sequence[str], model: Model) -> str | None:

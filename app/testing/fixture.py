@@ -18,9 +18,8 @@ from roamcheck.checker.system import System
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
 
-from .assertions import ModelAssertions, fail
+from .assertions import LogAssertions, ModelAssertions, fail
 from .engines import EngineChoice
-from .logs import LogAssertions
 
 ENGINE_KEYWORDS = ("engine", "max_states", "debug")
 KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS)

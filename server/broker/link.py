@@ -15,7 +15,7 @@ from time import monotonic
 from typing import Any, Protocol
 
 from roamcheck.server import auth
-from roamcheck.server.control import Address
+from roamcheck.server.peers_file import Address
 from roamcheck.server.wire import ERROR_PREFIX, Connection, error_text, json_line, socket_error_text
 from roamcheck.spec.messages import Ack, Frame
 from roamcheck.spec.repaired import frames

@@ -11,8 +11,7 @@ from typing import Any
 
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import show
-from roamcheck.server.control import Address
-from roamcheck.server.peers_file import EXAMPLE, parse_address, read_peers_file
+from roamcheck.server.peers_file import EXAMPLE, Address, parse_address, read_peers_file
 from roamcheck.spec.filters import NAME, NAME_RULE
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from roamcheck.spec.repaired.mftr_alg1_turns import greeted
 
 from .codec import Echo, Probe
-from .router import Router
+from .router import BrokerRouter
 
 
 class Wave(NamedTuple):
@@ -21,7 +21,7 @@ class Wave(NamedTuple):
 class Probes:
     """A broker's unanswered probes."""
 
-    def __init__(self, router: Router) -> None:
+    def __init__(self, router: BrokerRouter) -> None:
         self.router = router
         self.waves: dict[Probe, Wave] = {}
 

@@ -19,7 +19,7 @@ from .content import FAMILY
 BACKLOG = EventId("(backlog)")
 
 
-class Router:
+class BrokerRouter:
     """A broker's protocol state, without I/O."""
 
     def __init__(

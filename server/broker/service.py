@@ -19,7 +19,7 @@ from .content import MAX_FILTERS, validated_attributes
 from .link import REDIAL_SECONDS, AcknowledgedLink
 from .peers import Peers
 from .probes import Probes
-from .router import Router
+from .router import BrokerRouter
 
 MAX_CLIENT_LINE_BYTES = 1 << 22
 QUIET_REDIALS = 10  # brokers that start together need a few
@@ -36,7 +36,7 @@ class BrokerService:
         self.peers = peers
         self.secret = secret
         self.warn = warn
-        self.router = Router(name, self.send, warn)
+        self.router = BrokerRouter(name, self.send, warn)
         self.probes = Probes(self.router)
         self.links: dict[str, AcknowledgedLink] = {}
         # For each link with unacknowledged input, the links on which that input caused output.

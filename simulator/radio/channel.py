@@ -19,7 +19,7 @@ from .parameters import RadioParameters
 MIN_LOG_PROBABILITY = -20.0  # below this, a reception is abandoned
 
 
-class Frame(NamedTuple):
+class RadioFrame(NamedTuple):
     sender: int
     to: int | None  # None for a broadcast
     size: int  # bytes
@@ -30,7 +30,7 @@ class Frame(NamedTuple):
 class Transmission:
     """A frame that is being transmitted."""
 
-    frame: Frame
+    frame: RadioFrame
     log_probability: dict[int, float] = field(default_factory=dict)  # of reception, by receiver
 
 
@@ -48,8 +48,8 @@ class RadioChannel:
         world: RadioParameters,
         rng: Random,
         schedule: Callable[..., None],
-        on_received: Callable[[int, Frame], None],
-        on_transmitted: Callable[[Frame], None],
+        on_received: Callable[[int, RadioFrame], None],
+        on_transmitted: Callable[[RadioFrame], None],
     ) -> None:
         self.world = world
         self.rng = rng
@@ -59,7 +59,7 @@ class RadioChannel:
         self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, [sender][receiver]
         self.noise = 10 ** (world.noise / 10)
         self.sensitivity = 10 ** (world.hears / 10)
-        self.queues: list[deque[Frame]] = [deque() for _ in range(nodes)]
+        self.queues: list[deque[RadioFrame]] = [deque() for _ in range(nodes)]
         self.attempts = [0] * nodes
         self.busy = [False] * nodes  # contending or transmitting
         self.is_transmitting = [False] * nodes
@@ -69,7 +69,7 @@ class RadioChannel:
         self.dropped = 0
         self.now = 0.0
 
-    def send(self, frame: Frame) -> None:
+    def send(self, frame: RadioFrame) -> None:
         """Queue a frame for transmission, or drop it if the sender's buffer is full."""
         sender = frame.sender
         if len(self.queues[sender]) >= self.world.buffer:

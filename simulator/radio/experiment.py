@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import count
+from math import nan
 from random import Random
 from types import ModuleType
 from typing import Any
@@ -16,10 +18,9 @@ from roamcheck.spec.pubsub import BrokerNode, PublisherNode, SubscriberNode, fam
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Publisher, Subscriber
 
-from .channel import Frame, RadioChannel
+from .channel import RadioChannel, RadioFrame
 from .frames import frame_size
 from .history import Attachment, DeliveryFailure
-from .metrics import Metrics
 from .mobility import RandomWaypoint
 from .motes import BrokerMote, ClientMote, Mote
 from .parameters import Configuration, RadioParameters
@@ -28,8 +29,33 @@ from .routers import RouterMote
 FILTERS = (FilterId("f1"), FilterId("f2"))  # the papers state that each event matches one
 
 
+@dataclass(frozen=True, slots=True)
+class Metrics:
+    """Means over subscribers; `sent` is frames per node. The field names are stored columns."""
+
+    to_receive: float
+    received: float
+    hops: float
+    delay: float
+    sent: float
+    migrations: float
+    twice: float = nan  # duplicate deliveries
+    rounds: float = nan  # looping events: those that made more hops than there are nodes
+    max_hops: float = nan  # the longest path of a first delivery (TR19 Figure 8b)
+    overall_rate: float = nan  # the fraction of all published events that were received
+
+    @property
+    def rate(self) -> float:
+        """The papers' delivery rate: the fraction of the expected events that were received.
+
+        Publish/subscribe expects only the events that reached a broker that knew the subscriber,
+        and AODV all of them. Use `overall_rate` to compare protocols.
+        """
+        return self.received / self.to_receive if self.to_receive else 1.0
+
+
 class Experiment:
-    """The event queue, nodes and statistics of one seeded run. Implements `motes.Environment`."""
+    """The event queue, nodes and statistics of one seeded run. It is the motes' environment."""
 
     def __init__(
         self,
@@ -142,7 +168,7 @@ class Experiment:
         self.motes[publisher].publish(event)  # type: ignore[attr-defined]
 
     def send(self, sender: str, to: str | None, payload: Any) -> None:
-        frame = Frame(
+        frame = RadioFrame(
             self.index[sender],
             None if to is None else self.index[to],
             frame_size(payload, self.world),
@@ -154,11 +180,11 @@ class Experiment:
         u, v = self.index[first], self.index[second]
         return min(self.radio.power[u][v], self.radio.power[v][u]) >= self.join_threshold
 
-    def on_transmitted(self, frame: Frame) -> None:
+    def on_transmitted(self, frame: RadioFrame) -> None:
         if frame.to is not None:
             self.motes[self.names[frame.sender]].on_transmitted(self.names[frame.to], frame.payload)
 
-    def on_received(self, receiver: int, frame: Frame) -> None:
+    def on_received(self, receiver: int, frame: RadioFrame) -> None:
         self.motes[self.names[receiver]].on_frame(self.names[frame.sender], frame.payload)
 
     def expect_delivery(self, subscriber: str, event: str) -> None:

@@ -32,7 +32,7 @@ class Data(NamedTuple):
     link_epoch: float  # when the link was opened
 
 
-class Ack(NamedTuple):
+class DataAck(NamedTuple):
     """The acknowledgement of a `Data` frame."""
 
     sequence: int

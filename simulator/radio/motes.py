@@ -22,13 +22,13 @@ from roamcheck.spec.pubsub import ANEW, BrokerNode, Party, SubscriberNode
 from roamcheck.spec.readings import Readings
 from roamcheck.spec.state import Owed
 
-from .frames import EVENT_CARRIERS, Ack, Beacon, Data, after_hop
+from .frames import EVENT_CARRIERS, Beacon, Data, DataAck, after_hop
 from .parameters import RadioParameters
 
 BROADCAST = "*"
 
 
-class Environment(Protocol):
+class MoteEnvironment(Protocol):
     """The clock, radio and statistics that a mote uses."""
 
     world: RadioParameters
@@ -60,7 +60,7 @@ class Environment(Protocol):
 class Mote:
     """A protocol node together with its link layer."""
 
-    def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
+    def __init__(self, name: str, node: Party[Any], env: MoteEnvironment) -> None:
         self.name = name
         self.node = node
         self.env = env
@@ -155,7 +155,7 @@ class Mote:
         if isinstance(payload, Beacon):
             if self.node.linked(sender) or self.env.is_in_range(self.name, sender):
                 self.on_beacon(sender, payload)
-        elif isinstance(payload, Ack):
+        elif isinstance(payload, DataAck):
             queue = self.unacknowledged.get(sender)
             if queue and queue[0].sequence == payload.sequence:
                 self.send_next(sender)
@@ -167,7 +167,7 @@ class Mote:
         if not self.accept_link(sender, data.link_epoch):
             return
         if self.needs_ack(data.message):
-            self.env.send(self.name, sender, Ack(data.sequence))
+            self.env.send(self.name, sender, DataAck(data.sequence))
         if data.sequence <= self.last_received.get(sender, 0):
             return
         self.last_received[sender] = data.sequence
@@ -217,7 +217,9 @@ class BrokerMote(Mote):
 
     node: BrokerNode
 
-    def __init__(self, name: str, node: BrokerNode, env: Environment, readings: Readings) -> None:
+    def __init__(
+        self, name: str, node: BrokerNode, env: MoteEnvironment, readings: Readings
+    ) -> None:
         super().__init__(name, node, env)
         member = Member(name, name, None, 0)  # type: ignore[arg-type]
         self.station = Station(member, env.world.misses, readings, hears=(BROADCAST,))
@@ -291,7 +293,7 @@ class BrokerMote(Mote):
 class ClientMote(Mote):
     """A subscriber or publisher that attaches to the first broker that it hears."""
 
-    def __init__(self, name: str, node: Party[Any], env: Environment) -> None:
+    def __init__(self, name: str, node: Party[Any], env: MoteEnvironment) -> None:
         super().__init__(name, node, env)
         self.member = Member(name, name, None, 0)  # type: ignore[arg-type]
         self.wants_acks = isinstance(node, SubscriberNode) or bool(env.world.publisher_acks)

@@ -5,7 +5,7 @@ Source: github.com/ugaitz/MFTPubSubData. They are plotted in TR19 section 7 and 
 
 from __future__ import annotations
 
-from .metrics import Metrics
+from .experiment import Metrics
 
 EVENTS_PER_RUN = 1000  # inferred: two publishers, one event per second each, for 500 s
 

@@ -7,7 +7,7 @@ from typing import Any
 from roamcheck.spec.aodv import Careful, Packet, Rerr, Rreq
 from roamcheck.spec.aodv_rfc import RfcRouter
 
-from .motes import BROADCAST, Environment, Mote
+from .motes import BROADCAST, Mote, MoteEnvironment
 
 
 class RouterMote(Mote):
@@ -16,7 +16,7 @@ class RouterMote(Mote):
     node: RfcRouter  # type: ignore[assignment]
 
     def __init__(
-        self, name: str, env: Environment, careful: Careful, recipients: tuple[str, ...]
+        self, name: str, env: MoteEnvironment, careful: Careful, recipients: tuple[str, ...]
     ) -> None:
         super().__init__(name, RfcRouter(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
         self.recipients = recipients

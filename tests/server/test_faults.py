@@ -33,9 +33,9 @@ from roamcheck.app.harness import Harness
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.server.driver import RunTiming
+from roamcheck.server.event_loop import Timers
 from roamcheck.server.processes import LOOPBACK, make_node, serve, start_tasks
 from roamcheck.server.standalone import manage_links
-from roamcheck.server.timers import Timers
 from support.commands import roamcheck
 from support.networks import Reader, Sender
 from support.oracle.generator import random_network, with_class_nodes

@@ -15,7 +15,7 @@ from roamcheck.checker.sweeps.schema import BOOKKEEPING, Row
 from roamcheck.checker.sweeps.storage import LocalStore, Store
 from roamcheck.model import formats
 from roamcheck.nodes.errors import UsageError
-from roamcheck.simulator.radio.metrics import Metrics
+from roamcheck.simulator.radio.experiment import Metrics
 
 from .radio_simulation import ExperimentConfig, parse_config, run_record
 

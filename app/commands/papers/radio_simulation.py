@@ -7,15 +7,19 @@ from dataclasses import asdict, dataclass, fields, replace
 from math import isnan
 from pathlib import Path
 from statistics import median
-from typing import Any
+from typing import Any, NamedTuple
 
-from roamcheck.app import report
+from roamcheck.app import api, report
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.loading import loader
+from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.model.scenario import to_toml
 from roamcheck.nodes.errors import UsageError
-from roamcheck.simulator.radio.experiment import Experiment
-from roamcheck.simulator.radio.metrics import Metrics
+from roamcheck.simulator.radio.experiment import Experiment, Metrics
+from roamcheck.simulator.radio.history import DeliveryFailure, failure_scenario
 from roamcheck.simulator.radio.parameters import (
     CONFIGURATIONS,
     PUBSUB_ONLY,
@@ -35,8 +39,6 @@ from roamcheck.spec.readings import (
     named_set,
 )
 
-from .loss_diagnosis import Diagnosis, diagnose
-
 DEFAULT_RADIO_RUNS = 3
 DELIVERY_COLUMNS = (  # key, title, format
     ("rate", "delivered", "{:.1%}"),
@@ -53,6 +55,9 @@ COST_COLUMNS = (
     ("migrations", "migrated", "{:.1f}"),
 )
 MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
+MOVE_WINDOWS = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event
+MAX_STATES = 20_000
+MAX_FAILURES = 20
 
 
 def parse_parameters(
@@ -224,6 +229,42 @@ def simulate_radio(
         report.warn("interrupted; these runs were finished")
         return ExitCode.INTERRUPTED
     return ExitCode.HOLDS
+
+
+class Diagnosis(NamedTuple):
+    """A delivery failure, and the saved scenario and counterexample that reproduce it."""
+
+    failure: DeliveryFailure
+    steps: int
+    scenario: Path
+    trace: Path
+
+
+def diagnose(
+    run: Experiment, protocol: str, readings: Readings, folder: Path, stem: str
+) -> Diagnosis | None:
+    """Check the moves around each delivery failure, and save the first counterexample.
+
+    Returns None if no failure can be reproduced without the radio's losses.
+    """
+    brokers = [name for name in run.names if name.startswith("b")]
+    for failure in run.delivery_failures()[:MAX_FAILURES]:
+        for before, after in MOVE_WINDOWS:
+            scenario = failure_scenario(failure, brokers, run.history, before, after)
+            if scenario is None:
+                continue
+            prop = "no-duplicate" if failure.is_duplicate else "delivered"
+            config = make_config(
+                scenario, protocol=protocol, reading=readings.as_dict(protocol), properties=(prop,)
+            )
+            result = api.check(loader.scenario_system(config), max_states=MAX_STATES, reduce=False)
+            if (trace := result[prop].trace) is not None:
+                toml = folder / f"{stem}.toml"
+                path = folder / f"{stem}.jsonl"
+                write_text(toml, to_toml(config.effective_scenario()))
+                replace(trace, engine="simulator").save(path)
+                return Diagnosis(failure, trace.length, toml, path)
+    return None
 
 
 def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:

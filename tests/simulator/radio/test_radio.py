@@ -10,10 +10,9 @@ from typing import Any
 
 import pytest
 
-from roamcheck.simulator.radio.channel import Frame, RadioChannel, bit_error_rate
-from roamcheck.simulator.radio.experiment import Experiment
-from roamcheck.simulator.radio.frames import Ack, Data, after_hop, frame_size
-from roamcheck.simulator.radio.metrics import Metrics
+from roamcheck.simulator.radio.channel import RadioChannel, RadioFrame, bit_error_rate
+from roamcheck.simulator.radio.experiment import Experiment, Metrics
+from roamcheck.simulator.radio.frames import Data, DataAck, after_hop, frame_size
 from roamcheck.simulator.radio.mobility import RandomWaypoint
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS, RadioParameters
 from roamcheck.spec.aodv import Packet
@@ -29,7 +28,7 @@ class RadioHarness:
 
     def __init__(self, power: list[list[float]]) -> None:
         self.heap: list[Any] = []
-        self.order, self.received = count(), list[tuple[int, Frame]]()
+        self.order, self.received = count(), list[tuple[int, RadioFrame]]()
         arrived = lambda at, frame: self.received.append((at, frame))  # noqa: E731
         self.radio = RadioChannel(
             len(power), WORLD, Random(1), self.schedule, arrived, lambda frame: None
@@ -55,7 +54,7 @@ def test_frame_loss_matches_the_bit_error_rate_at_each_distance(metres: float) -
     strength, frames = milliwatts(metres), 4000
     clock = RadioHarness([[0.0, strength], [strength, 0.0]])
     for k in range(frames):
-        clock.schedule(k * 0.01, clock.radio.send, Frame(0, 1, SIZE, k))
+        clock.schedule(k * 0.01, clock.radio.send, RadioFrame(0, 1, SIZE, k))
     clock.run()
     error_rate = bit_error_rate(strength / 10 ** (WORLD.noise / 10), WORLD)
     assert len(clock.received) / frames == pytest.approx((1 - error_rate) ** (SIZE * 8), abs=0.02)
@@ -66,7 +65,7 @@ def test_equally_strong_radio_frames_collide_but_a_much_stronger_one_is_received
     for strength, heard in ((near, []), (far, [1])):  # 0 and 1 are hidden terminals
         clock = RadioHarness([[0, 0, strength], [0, 0, near], [strength, near, 0]])
         for u in (0, 1):
-            clock.radio.send(Frame(u, 2, SIZE, u))
+            clock.radio.send(RadioFrame(u, 2, SIZE, u))
         clock.run()
         assert [frame.sender for _, frame in clock.received] == heard
 
@@ -74,8 +73,8 @@ def test_equally_strong_radio_frames_collide_but_a_much_stronger_one_is_received
 def test_sender_backs_off_while_the_channel_is_busy() -> None:
     near = milliwatts(5)
     clock = RadioHarness([[0, near, near], [near, 0, near], [near, near, 0]])
-    clock.schedule(0.0, clock.radio.send, Frame(0, 2, SIZE, "a"))
-    clock.schedule(0.001, clock.radio.send, Frame(1, 2, SIZE, "b"))
+    clock.schedule(0.0, clock.radio.send, RadioFrame(0, 2, SIZE, "a"))
+    clock.schedule(0.001, clock.radio.send, RadioFrame(1, 2, SIZE, "b"))
     clock.run()
     assert [frame.payload for _, frame in clock.received] == ["a", "b"]
 
@@ -83,7 +82,7 @@ def test_sender_backs_off_while_the_channel_is_busy() -> None:
 def test_frame_dropped_from_a_full_buffer_is_retransmitted() -> None:
     run = Experiment(CONFIGURATIONS["C2"], "aodv", PRINTED, RadioParameters(publishes=0), 0)
     for _ in range(WORLD.buffer):
-        run.send("p1", "s1", Ack(0))
+        run.send("p1", "s1", DataAck(0))
     run.published_at["e"] = 0.0
     run.motes["p1"].enqueue("s1", Packet("s1", "e"))
     run.advance(5.0)

@@ -63,6 +63,7 @@ class SimulationResult:
     runs: int = 0
     steps: int = 0
     interrupted: bool = False
+    warnings: tuple[str, ...] = ()
     executions: list[Execution] = field(default_factory=list)  # only with keep_runs
 
     def __getitem__(self, key: PropertyName) -> Occurrences:
@@ -216,14 +217,14 @@ def simulate_system(
     require_integer("runs", runs or 0, 1)
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
-    system = system.without_capacity()
+    builder = system.without_capacity().builder()
 
     def simulate_model(model: Model, layout: NodeLayout) -> SimulationResult:
         properties = {
             p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
         }
         delays = timing.within(latency_range(layout))
-        result = SimulationResult(system, model, seed, delays, properties)
+        result = SimulationResult(builder.system, model, seed, delays, properties)
         graph = LazyGraph(model)
         table = EventTable(model, layout)
 
@@ -248,7 +249,9 @@ def simulate_system(
         result.interrupted = result.runs < runs
         return result
 
-    return system.with_layout(simulate_model)
+    result = builder.with_layout(simulate_model)
+    result.warnings = tuple(builder.warnings(None, None))
+    return result
 
 
 def add_run(

@@ -46,7 +46,7 @@ def broker(listener: socket.socket) -> None:
         scenario = Path(folder) / "relay.toml"
         scenario.write_text(text + "".join(events))
         system = load(scenario).on_sockets()
-    config: NodeConfig = replace(system.node_configs()["b1"], keeps_log=False)
+    config: NodeConfig = replace(system.deployment.node_configs()["b1"], keeps_log=False)
     asyncio.run(serve(make_node("b1", config), listener))
 
 

@@ -49,7 +49,7 @@ def runs(times: int = 20) -> dict[str, dict[str, int]]:
         for protocol in PROTOCOLS:
             system = load(scenario, protocol=protocol).on_sockets()
             with TemporaryDirectory() as folder:
-                configs = system.node_configs()
+                configs = system.deployment.node_configs()
                 for record, validation in execute_runs(
                     system, configs, {}, RunTiming(), times, 0, Path(folder)
                 ):
@@ -81,7 +81,7 @@ def faults() -> dict[str, int]:
         ).on_sockets()
         for node in scenario.brokers:
             with TemporaryDirectory() as folder:
-                configs = system.node_configs(f"{mutant.name}@{node}")
+                configs = system.deployment.node_configs(f"{mutant.name}@{node}")
                 try:
                     results = [
                         *execute_runs(
@@ -112,7 +112,7 @@ def altered(times: int = ALTERED) -> dict[str, int]:
     with TemporaryDirectory() as name:
         folder = Path(name)
         system = load("client-there-and-back").on_sockets()
-        [*execute_runs(system, system.node_configs(), {}, RunTiming(), 10, 0, folder)]
+        [*execute_runs(system, system.deployment.node_configs(), {}, RunTiming(), 10, 0, folder)]
         for number in range(times):
             run = folder / f"{number % 10:04}"
             log = rng.choice(sorted(run.glob("*.ndjson")))

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import replace
-from functools import partial
+from dataclasses import dataclass, field, replace
 from time import monotonic
 
 from roamcheck.model.interface import Model
@@ -17,7 +16,7 @@ from .engines.memoized.growth import with_growth_note
 from .engines.symmetry.applicability import option_obstacle
 from .options import EngineOptions
 from .result import PropertyResult, Result
-from .system import System
+from .system import ExcludeFailure, ModelBuilder, System
 from .traces.replay import build_trace
 from .verdicts.failure_results import combine, stopped_by
 from .verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
@@ -39,6 +38,7 @@ from .verdicts.verdict import (
 )
 
 MAX_STATES_TO_SHORTEN = 1_000_000
+PAST_FAILURE = f"{NO_EXCEPTION} is violated; Ctrl-C or --first reports it without searching further"
 
 
 def check_system(
@@ -48,83 +48,97 @@ def check_system(
     progress: Observer | None = None,
     *,
     choose_merging: bool = True,
+    counts_guards: bool = False,
 ) -> Result:
     """Explore the system's state space and return a verdict for each selected property.
 
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
-    does so, as one that replays a trace may.
+    does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
     """
     options = options or EngineOptions()
     options.validate(engine)
+    builder = system.builder()
+    if counts_guards:
+        builder.count_guards()
     if system.why_not_applicable() is not None:
-        return make_result(system, engine, None, {}, Stats())
+        return make_result(builder, engine, None, {}, Stats())
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
-    can_restart = engine != "spark" and options.checkpoint is None
+    check = Check(builder, engine, options, progress)
     if choose_merging:
-        system = system.for_exhaustive_search(can_restart)
-    system = system.with_symmetry(option_obstacle(engine, options))
-    result = check_once(system, engine, options, progress)
-    if can_restart and result.failure is not None and not options.first:
-        note = f"{NO_EXCEPTION} is violated; Ctrl-C or --first reports it without searching further"
-        return check_past_failures(result, options, with_growth_note(progress, lambda: note))
-    return result
+        builder.merge_dict_orders(check.is_local)
+    builder.allow_symmetry(option_obstacle(engine, options))
+    return check.run()
 
 
-def check_past_failures(result: Result, options: EngineOptions, progress: Observer) -> Result:
-    """Search again without the steps that raise, until no further place raises.
+@dataclass
+class Check:
+    """One exhaustive check. The builder calls `attempt` again after each restart of the search."""
 
-    Whatever ends a later search, the traces found so far are kept.
-    """
-    latest = result
-    try:
-        while latest.failure is not None and not latest.stats.interrupted:
-            last = latest.failure.trace.steps[-1]
-            if last.error is None or last.action == "start":  # then there is no initial state
-                break
-            if (system := latest.system.excluding_failure(last.error)) is None:
-                break
-            latest = check_once(system, result.engine, options, progress)
-            result.system.branching(system.branching())
-            result = combine(result, latest)
-    except (KeyboardInterrupt, MemoryError, RoamcheckError) as cause:
-        return stopped_by(result, cause)
-    return result
+    builder: ModelBuilder
+    engine: str
+    options: EngineOptions
+    progress: Observer | None
+    began: float = 0.0
+    resources: dict[str, object] = field(default_factory=dict)  # see `dispatch.engine_resources`
+    earlier: Result | None = None  # what the attempts that ended in an exception have found
 
+    @property
+    def is_local(self) -> bool:
+        """Whether this process sees the whole search, from its start."""
+        return self.engine != "spark" and self.options.checkpoint is None
 
-def check_once(
-    system: System, engine: str, options: EngineOptions, progress: Observer | None
-) -> Result:
-    """Run one search, which ends at the first exception in a handler.
+    def run(self) -> Result:
+        """Return the result. Whatever ends a later attempt, the traces found so far are kept."""
+        dispatch.prepare_checkpoint(self.builder, self.engine, self.options)
+        with dispatch.engine_resources(self.builder, self.engine, self.options) as self.resources:
+            self.began = monotonic()
+            try:
+                return self.builder.with_model(self.attempt)
+            except (KeyboardInterrupt, MemoryError, RoamcheckError) as cause:
+                if self.earlier is None:
+                    raise
+                return stopped_by(self.earlier, cause)
 
-    Its time includes the attempts that ended in a rebuild of the model.
-    """
-    dispatch.prepare_checkpoint(system, engine, options)
-    with dispatch.engine_resources(system, engine, options) as resources:
-        attempt = partial(check_model, system, engine, options, progress, monotonic(), **resources)
-        return system.with_model(attempt)
+    def attempt(self, model: Model) -> Result:
+        """Search one build of the model. A search ends at the first exception in a handler."""
+        exploration = dispatch.explore(
+            self.builder, model, self.engine, self.options, self.progress, **self.resources
+        )
+        try:
+            latest = self.result_of(model, exploration)
+        except RebuildModel:
+            dispatch.discard_checkpoint(self.options)  # its step indices belong to the old model
+            raise
+        result = latest if self.earlier is None else combine(self.earlier, latest)
+        error = self.error_to_exclude(latest)
+        if error is None:
+            return result
+        self.builder.verify()  # `result` may turn out to be the final one
+        if self.earlier is None:
+            self.progress = with_growth_note(self.progress, lambda: PAST_FAILURE)
+        self.earlier = result
+        raise ExcludeFailure(error)
 
+    def error_to_exclude(self, result: Result) -> BaseException | None:
+        """Return the exception that ended a search, if another search should go past it."""
+        if result.failure is None or result.stats.interrupted:
+            return None
+        if self.options.first or not self.is_local:
+            return None
+        last = result.failure.trace.steps[-1]
+        if last.error is None or last.action == "start":  # then there is no initial state
+            return None
+        return last.error if self.builder.can_exclude(last.error) else None
 
-def check_model(
-    system: System,
-    engine: str,
-    options: EngineOptions,
-    progress: Observer | None,
-    began: float,
-    model: Model,
-    **resources: object,
-) -> Result:
-    exploration = dispatch.explore(system, model, engine, options, progress, **resources)
-    try:
-        verdicts, shortest = dict(exploration.verdicts), {*shortest_traces(model, exploration)}
+    def result_of(self, model: Model, exploration: Exploration) -> Result:
+        verdicts = dict(exploration.verdicts)
+        shortest = {*shortest_traces(model, exploration)}
         if (failure := failure_of(model, exploration)) is not None:
             if exploration.reductions in ((), (SYMMETRY,)):
                 shortest.add(NO_EXCEPTION)
             else:  # the reduction may have skipped a shorter path to an exception
-                unreduced = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)
-                repeated = dispatch.explore(
-                    system, replace(model, properties=()), engine, unreduced, progress
-                )
+                repeated = self.explore_unreduced(model)
                 exploration = replace(exploration, interrupted=repeated.interrupted)
                 if (shorter := failure_of(model, repeated)) is not None:
                     failure = shorter
@@ -132,12 +146,23 @@ def check_model(
             stopped = Unknown("the search stopped at an exception")
             verdicts = {n: stopped if isinstance(v, Unknown) else v for n, v in verdicts.items()}
             verdicts[NO_EXCEPTION] = Violated(failure)
-        exploration = replace(exploration, seconds=monotonic() - began)
+        exploration = replace(exploration, seconds=monotonic() - self.began)
         stats = Stats.from_exploration(exploration, model.describe_bounds())
-        return make_result(system, engine, model, verdicts, stats, shortest, exploration)
-    except RebuildModel:
-        dispatch.discard_checkpoint(options)  # its step indices belong to the old model
-        raise
+        return make_result(
+            self.builder,
+            self.engine,
+            model,
+            verdicts,
+            stats,
+            shortest=shortest,
+            exploration=exploration,
+        )
+
+    def explore_unreduced(self, model: Model) -> Exploration:
+        """Search for the first exception alone, without reduction."""
+        options = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)
+        model = replace(model, properties=())
+        return dispatch.explore(self.builder, model, self.engine, options, self.progress)
 
 
 def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
@@ -160,26 +185,30 @@ def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
 
 
 def make_result(
-    system: System,
+    builder: ModelBuilder,
     engine: str,
     model: Model | None,
     verdicts: Mapping[str, Verdict],
     stats: Stats,
+    *,
     shortest: Collection[str] = (),
     exploration: Exploration | None = None,
 ) -> Result:
     """Return the result for an engine's verdicts. A trace that fails to replay is not reported."""
-    properties, disagreements = {}, []
+    system = builder.system
+    properties = {}
+    disagreements = []
     seed = None if stats.sampling is None else stats.sampling.seed
     declared = () if model is None else model.properties
     unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
-    for name, verdict in (system.all_verdicts(verdicts) | dict(verdicts)).items():
+    for name, verdict in (builder.all_verdicts(verdicts) | dict(verdicts)).items():
         if isinstance(verdict, Holds) and unmatched.get(name):
             verdict = Holds(unmatched[name])
         if model is not None and verdict in (NO_FAIR_EXECUTION, NO_INITIAL_STATE):
             assert isinstance(verdict, Unknown)
             verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
-        trace, path = None, path_of(verdict)
+        trace = None
+        path = path_of(verdict)
         if path is not None and model is not None:
             try:
                 trace = build_trace(system, model, path, name, engine=engine, seed=seed)
@@ -188,13 +217,20 @@ def make_result(
                 disagreements.append(f"{name}: {verdict.why}")
             else:
                 verdict = Reachable(path) if trace.is_witness else verdict
-        required = system.is_required(name) or name in system.selected
         properties[name] = PropertyResult(
             verdict,
             trace,
-            bool(trace) and name in shortest,
-            required,
+            shortest=bool(trace) and name in shortest,
+            required=system.is_required(name) or name in system.selected,
             bounds=stats.bounds if isinstance(verdict, Holds | Unreachable) else None,
         )
-    warnings = tuple(system.warnings(model, exploration))
-    return Result(system, engine, properties, stats, model, warnings, tuple(disagreements))
+    return Result(
+        system,
+        engine,
+        properties,
+        stats=stats,
+        model=model,
+        warnings=tuple(builder.warnings(model, exploration)),
+        disagreements=tuple(disagreements),
+        uncovered_guards=builder.uncovered_guards(),
+    )

@@ -204,6 +204,7 @@ class Result:
     model: Model | None = None  # None if the scenario does not apply to the protocol
     warnings: tuple[str, ...] = ()
     disagreements: tuple[str, ...] = ()  # counterexamples of an engine that failed to replay
+    uncovered_guards: Mapping[str, list[str]] | None = None  # for `check --counts`
 
     def __getitem__(self, key: PropertyName) -> PropertyResult:
         name = property_name(key)

@@ -1,6 +1,11 @@
 """`System`: a model with all its settings, independent of the kind of input it came from.
 
-`loader.load` returns a `NetworkSystem` or a `ScenarioSystem`. All other code uses this interface.
+`loader.load` returns a `NetworkSystem` or a `ScenarioSystem`, and all other code uses the
+interfaces here. A system is an immutable description. It hands out three roles:
+
+* a `ModelBuilder` compiles it, and holds whatever the searches of one command learn;
+* `TraceFiles` names and encodes its traces;
+* a `Deployment` runs its nodes over sockets.
 """
 
 from __future__ import annotations
@@ -10,19 +15,18 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
-from roamcheck.checker.loading.libraries import library_hashes
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
+from roamcheck.nodes.errors import RebuildModel
 
-from .traces.trace import Presenter, Trace
+from .traces.trace import Presenter, TraceFiles
 from .verdicts.verdict import Exploration, Verdict
 
 if TYPE_CHECKING:
-    from roamcheck.model.classes.lowering import Lowering
     from roamcheck.model.runtime.log import NodeConfig
 
 T = TypeVar("T")
@@ -46,6 +50,9 @@ class System(ABC):
 
     file: str | None = None  # the target as the user wrote it
     selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
+    # The limits that its model is built with at first; see `ModelBuilder`. Step indices and the
+    # state layout depend on them, so a result or trace refers to a system with its own limits.
+    branch_limits: Mapping[str, int] = field(default_factory=dict, compare=False)
 
     default_max_states: ClassVar[int | None] = None
 
@@ -80,9 +87,9 @@ class System(ABC):
         """Return the part of the heading that states the fault model."""
         return []
 
-    def without_capacity(self) -> Self:
-        """Return the system with unbounded queues, for commands that follow single executions."""
-        return self
+    def symmetry_notes(self) -> list[str]:
+        """Return the line that says why a declared symmetry is not used, if that is so."""
+        return []
 
     def source_files(self) -> list[str]:
         """Return the paths of the user's files from which the model was loaded."""
@@ -97,21 +104,6 @@ class System(ABC):
             "fault_model": self.fault_model() or None,
         }
 
-    @property
-    def lowering(self) -> Lowering | None:
-        """The class nodes of the latest model, if it has any."""
-        return None
-
-    def library_hashes(self) -> dict[str, str]:
-        """Return a hash of each installed package that the latest model's class nodes use."""
-        return (
-            {} if self.lowering is None else library_hashes(self.lowering.nodes.findings.packages)
-        )
-
-    def library_inputs(self) -> dict[str, str]:
-        """Return `library_hashes` as inputs that a stored search must match to be resumed."""
-        return {f"checksum of {name}": value for name, value in self.library_hashes().items()}
-
     def digest(self) -> str | None:
         """Return a hash of the settings and sources, or None if the sources are unknown."""
         sources = self.sources()
@@ -120,66 +112,11 @@ class System(ABC):
     def __repr__(self) -> str:
         return f"<System {'; '.join(self.heading())}>"
 
-    # ---- checking --------------------------------------------------------------------------------
-
-    @abstractmethod
-    def select(self, properties: Sequence[str]) -> Self:
-        """Return the system restricted to `properties`; unchanged if there are none."""
-
-    def with_all_properties(self) -> Self:
-        """Undo `select`."""
-        return replace(self, selected=()) if self.selected else self
-
-    @abstractmethod
-    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
-        """As `with_model`, and also pass the mapping of nodes and links to slots."""
-
-    def with_model(self, use: Callable[[Model], T]) -> T:
-        """Build the transition system and return `use(model)`.
-
-        A network learns how far its steps branch only during a search. It then rebuilds the model
-        and calls `use` again, so `use` must let RebuildModel propagate.
-        """
-        return self.with_layout(lambda model, _: use(model))
-
-    def imports(self) -> AbstractContextManager[object]:
-        """Return the context in which the model's code finds its own modules."""
-        return nullcontext()
-
-    def branching(self, at_least: Mapping[str, int] | None = None) -> dict[str, int]:
-        """Raise the branch limits to `at_least` and return them. Step indices depend on them."""
-        return {}
-
-    def for_exhaustive_search(self, is_local: bool = True) -> Self:
-        """Return the system for a search. `is_local`: one process sees all of it, without resuming.
-
-        Only then can the states of class nodes that differ in dict order be merged.
-        """
-        return self
-
-    def with_symmetry(self, obstacle: str | None) -> Self:
-        """Return the system that uses its declared symmetry, or reports why it does not."""
-        return self
-
-    def symmetry_notes(self) -> list[str]:
-        """Return the line that says why a declared symmetry is not used, if that is so."""
-        return []
-
-    def symmetric_model(self, model: Model) -> Model | None:
-        """Return the current model prepared for symmetry reduction, if the system uses it."""
-        return None
-
-    def excluding_failure(self, error: BaseException) -> Self | None:
-        """Return a system that prunes the steps that raise where `error` did, if it can."""
-        return None
+    # ---- properties ------------------------------------------------------------------------------
 
     def why_not_applicable(self) -> str | None:
         """Return why there is no model to check, or None."""
         return None
-
-    def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
-        """Return `verdicts` with the properties that do not apply added."""
-        return dict(verdicts)
 
     def is_required(self, name: str) -> bool:
         """Return whether a property affects the exit code even if it was not selected."""
@@ -189,6 +126,109 @@ class System(ABC):
         """Return the property's name as tables show it."""
         return name if self.is_required(name) else f"{name} (not promised)"
 
+    # ---- derived systems -------------------------------------------------------------------------
+
+    @abstractmethod
+    def select(self, properties: Sequence[str]) -> Self:
+        """Return the system restricted to `properties`; unchanged if there are none."""
+
+    def with_all_properties(self) -> Self:
+        """Undo `select`."""
+        return replace(self, selected=())
+
+    def with_branch_limits(self, at_least: Mapping[str, int]) -> Self:
+        """Return the system with each of these limits raised to the given value."""
+        raised = {key: max(n, self.branch_limits.get(key, 1)) for key, n in at_least.items()}
+        return replace(self, branch_limits={**self.branch_limits, **raised})
+
+    def without_capacity(self) -> Self:
+        """Return the system with unbounded queues, for commands that follow single executions."""
+        return self
+
+    @abstractmethod
+    def on_sockets(self) -> Self:
+        """Return the system under the assumptions that hold for TCP."""
+
+    # ---- roles -----------------------------------------------------------------------------------
+
+    def imports(self) -> AbstractContextManager[object]:
+        """Return the context in which the model's code finds its own modules."""
+        return nullcontext()
+
+    @abstractmethod
+    def builder(self) -> ModelBuilder:
+        """Return a new builder, which has learned nothing yet."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Return `use(model)`, and forget what was learned. To make a trace, use `builder`."""
+        return self.builder().with_model(use)
+
+    @property
+    @abstractmethod
+    def presenter(self) -> Presenter: ...
+
+    @property
+    @abstractmethod
+    def trace_files(self) -> TraceFiles: ...
+
+    @property
+    @abstractmethod
+    def deployment(self) -> Deployment: ...
+
+
+class ModelBuilder(ABC):
+    """Compiles a system for one command, and keeps what that command's searches learn about it.
+
+    Some facts about a network show only when its handlers run, such as how many outcomes a step
+    has. A search that meets one raises RebuildModel. The builder then records the fact by
+    replacing `system`, compiles that system, and repeats the search.
+    """
+
+    system: System  # the one that the latest model was built from
+
+    @abstractmethod
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        """As `with_model`, and also pass the mapping of nodes and links to slots."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Return `use(model)`. `use` must let RebuildModel propagate, and may be called again."""
+        return self.with_layout(lambda model, _: use(model))
+
+    def verify(self) -> None:
+        """Finish the deferred checks on which a verdict depends. Raises ModelError, RebuildModel.
+
+        `with_model` does so before it returns.
+        """
+        return
+
+    # ---- choices to make before the first build --------------------------------------------------
+
+    def merge_dict_orders(self, merges: bool) -> None:
+        """Choose whether states of class nodes that differ only in dict order count as one."""
+        return
+
+    def allow_symmetry(self, obstacle: str | None) -> None:
+        """Use the declared symmetry, unless `obstacle` says why the search cannot."""
+        return
+
+    def count_guards(self) -> None:
+        """Instrument the published algorithms for `uncovered_guards`."""
+        return
+
+    # ---- about the latest model ------------------------------------------------------------------
+
+    def symmetric_model(self, model: Model) -> Model | None:
+        """Return the model prepared for symmetry reduction, if the system uses it."""
+        return None
+
+    def can_exclude(self, error: BaseException) -> bool:
+        """Return whether `ExcludeFailure(error)` would prune steps that the model still has."""
+        return False
+
+    def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Return `verdicts` with the properties that do not apply added."""
+        return dict(verdicts)
+
     @abstractmethod
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         """Yield the reasons why a verdict may mean less than it seems to."""
@@ -197,48 +237,29 @@ class System(ABC):
         """Return the state metrics that a guided search maximizes."""
         return ()
 
-    def with_coverage(self) -> Self:
-        """Return the system with the instrumentation that `guard_coverage` needs."""
-        return self
-
-    def without_coverage(self) -> Self:
-        """Return a copy without instrumentation or compiled models, which cannot be pickled."""
-        return replace(self)
-
-    def guard_coverage(self) -> dict[str, list[str]] | None:
+    def uncovered_guards(self) -> dict[str, list[str]] | None:
         """Return the guards of a published algorithm that were never true, false or reached."""
         return None
 
-    # ---- traces ----------------------------------------------------------------------------------
+    def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the class nodes use."""
+        return {}
 
-    @property
-    @abstractmethod
-    def presenter(self) -> Presenter: ...
+    def library_inputs(self) -> dict[str, str]:
+        """Return `library_hashes` as inputs that a stored search must match to be resumed."""
+        return {f"checksum of {name}": value for name, value in self.library_hashes().items()}
 
-    @property
-    def trace_stem(self) -> str | None:
-        """The start of the names of trace files; None if traces cannot be saved."""
-        return self.name
 
-    @property
-    def database_name(self) -> str:
-        """The model's subfolder in a Hypothesis example database."""
-        return self.name
+class ExcludeFailure(RebuildModel):
+    """Search again without the steps that raise at the same place as `error`."""
 
-    @property
-    def required_target(self) -> str | None:
-        """The target that `replay` and `validate` need; None if the files are self-contained."""
-        return None
+    def __init__(self, error: BaseException) -> None:
+        super().__init__(error)
+        self.error = error
 
-    @abstractmethod
-    def encode(self, trace: Trace) -> str:
-        """Return the contents of the trace's file."""
 
-    # ---- running over sockets, and validating logs -----------------------------------------------
-
-    @abstractmethod
-    def on_sockets(self) -> Self:
-        """Return the system under the assumptions that hold for TCP."""
+class Deployment(ABC):
+    """What `run`, `serve` and `validate` need to know about a system."""
 
     @abstractmethod
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
@@ -255,7 +276,7 @@ class System(ABC):
         return ()
 
     @abstractmethod
-    def allowing_losses(self, count: int) -> Self:
+    def allowing_losses(self, count: int) -> System:
         """Return the system with a budget of at least `count` lost messages."""
 
     @abstractmethod
@@ -263,7 +284,7 @@ class System(ABC):
         """Return the name and text of the file that identifies the model in a log folder."""
 
     @abstractmethod
-    def alternatives(self) -> Iterator[tuple[str, Self]]:
+    def alternatives(self) -> Iterator[tuple[str, System]]:
         """Yield variants that differ in one assumption, likeliest first, with the difference."""
 
 

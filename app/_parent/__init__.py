@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.result import Result as Result
     from roamcheck.checker.system import System as System
     from roamcheck.checker.traces.trace import Trace as Trace
+    from roamcheck.checker.verdicts.stats import Stats as Stats
     from roamcheck.model.network import ALL as ALL
     from roamcheck.model.network import Change as Change
     from roamcheck.model.network import Crash as Crash
@@ -43,22 +44,20 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Restart as Restart
     from roamcheck.model.network import Tell as Tell
     from roamcheck.model.network import Walk as Walk
+    from roamcheck.nodes.class_node import Node as Node
+    from roamcheck.nodes.errors import EngineSetupError as EngineSetupError
+    from roamcheck.nodes.errors import ModelError as ModelError
+    from roamcheck.nodes.errors import ReplayMismatch as ReplayMismatch
+    from roamcheck.nodes.errors import RoamcheckError as RoamcheckError
+    from roamcheck.nodes.errors import UsageError as UsageError
+    from roamcheck.nodes.interface import LATER as LATER
+    from roamcheck.nodes.interface import Answer as Answer
+    from roamcheck.nodes.interface import Close as Close
+    from roamcheck.nodes.interface import Note as Note
+    from roamcheck.nodes.interface import Open as Open
+    from roamcheck.nodes.interface import ResetTimer as ResetTimer
+    from roamcheck.nodes.interface import Sends as Sends
     from roamcheck.simulator.timing import Timing as Timing
-
-    from .checker.verdicts.stats import Stats as Stats
-    from .nodes.class_node import Node as Node
-    from .nodes.errors import EngineSetupError as EngineSetupError
-    from .nodes.errors import ModelError as ModelError
-    from .nodes.errors import ReplayMismatch as ReplayMismatch
-    from .nodes.errors import RoamcheckError as RoamcheckError
-    from .nodes.errors import UsageError as UsageError
-    from .nodes.interface import LATER as LATER
-    from .nodes.interface import Answer as Answer
-    from .nodes.interface import Close as Close
-    from .nodes.interface import Note as Note
-    from .nodes.interface import Open as Open
-    from .nodes.interface import ResetTimer as ResetTimer
-    from .nodes.interface import Sends as Sends
 
 __version__ = "0.2.0"  # a test keeps this equal to pyproject.toml
 _IMPORT_TIME = time()  # a user's module that is edited after this must be imported again

@@ -266,9 +266,16 @@ def check_target(
     results: list[Result] = []
     for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
         system = load_target(target, {**options, "world": world}, params)
-        system = system.with_coverage() if options["counts"] else system
         with report.redirect_model_output(), report.progress(system.name) as progress:
-            results.append(check_system(system, options["engine"], engine_options, progress))
+            results.append(
+                check_system(
+                    system,
+                    options["engine"],
+                    engine_options,
+                    progress,
+                    counts_guards=options["counts"],
+                )
+            )
         warn_if_stopped(target, results[-1], engine_options)
         if results[-1].stats.interrupted:
             break
@@ -310,7 +317,7 @@ def coverage(result: Result) -> dict[str, Any]:
     moves = [
         str(s) for s in steps if s.kind is StepKind.ENVIRONMENT and "way" not in dict(s.arguments)
     ]
-    return {"guards": result.system.guard_coverage(), "moves_never_taken": moves}
+    return {"guards": result.uncovered_guards, "moves_never_taken": moves}
 
 
 def print_counts(result: Result) -> None:

@@ -71,9 +71,7 @@ def explore(
             )
             system, recording = loader.load_recording(subject, model)
             trace = loader.replay_loaded(system, recording)
-            branching = system.branching()
-            system = system.with_all_properties()
-            system.branching(branching)
+            system = system.with_all_properties().with_branch_limits(trace.system.branch_limits)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
         digests = file_digests(system.source_files())

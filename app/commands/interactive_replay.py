@@ -32,7 +32,7 @@ class Session:
     """A position in a trace."""
 
     def __init__(self, system: System, trace: Trace, position: int = 0) -> None:
-        self.system = system
+        self.builder = system.with_branch_limits(trace.system.branch_limits).builder()
         self.trace = trace
         self.position = position  # the number of steps taken
         self.done = False
@@ -49,11 +49,11 @@ class Session:
 
     def execute(self, line: str) -> str:
         """Return the response to one line of input."""
-        return self.system.with_model(partial(self.execute_in, line))
+        return self.builder.with_model(partial(self.execute_in, line))
 
     def execute_in(self, line: str, model: Model) -> str:
         if model is not self.trace.model:  # a network is rebuilt as it discovers more branches
-            rebuilt = build_trace(self.system, model, path_in(model, self.trace), engine="")
+            rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
             moved = partial(position_in, model, self.trace)
             loop = self.trace.loop_start
             self.position = moved(self.position)
@@ -99,7 +99,7 @@ class Session:
         if number == 0:
             return "initial state"
         step = replace(self.trace, steps=self.trace.steps[:number]).merged_steps[-1]
-        return "\n".join(self.system.presenter.step_lines(step))
+        return "\n".join(self.trace.system.presenter.step_lines(step))
 
     def end(self) -> str:
         trace = self.trace
@@ -121,7 +121,7 @@ class Session:
                     slot,
                     *(
                         INDENT + line
-                        for line in self.system.presenter.labelled_slot_lines(slot, value)
+                        for line in self.trace.system.presenter.labelled_slot_lines(slot, value)
                     ),
                 ]
         return "\n".join(lines)
@@ -144,7 +144,7 @@ class Session:
             if is_named(step, name):
                 kept = [s.index for s in self.trace.steps[: self.position] if s.error is None]
                 path = Execution((*kept, model.steps.index(step)), self.trace.initial_index)
-                self.trace = build_trace(self.system, model, path, engine=self.trace.engine)
+                self.trace = build_trace(self.builder.system, model, path, engine=self.trace.engine)
                 return self.go(self.trace.length)
         return self.why(name)
 

@@ -167,7 +167,7 @@ def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
 
 def interact(session: Session) -> None:
     """Read and execute commands until the input ends."""
-    report.say(f"{session.system.name}: {session.trace.length} steps; h for help")
+    report.say(f"{session.trace.system.name}: {session.trace.length} steps; h for help")
     while not session.done:
         try:
             line = report.prompt(session.prompt)

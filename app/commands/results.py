@@ -109,7 +109,7 @@ class Reporter:
 
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
         """Point out old counterexamples of properties that now hold. They are never deleted."""
-        stem = result.system.trace_stem
+        stem = result.system.trace_files.stem
         if self.folder is None or stem is None:
             return
         for name, prop in result.properties.items():
@@ -134,7 +134,7 @@ class Reporter:
     def print_traces(self, result: Result) -> None:
         """Print the most relevant trace and every exception's, or as many as `--tell` says."""
         traces = result.traces
-        model = result.system.required_target
+        model = result.system.trace_files.required_target
         count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
@@ -152,7 +152,7 @@ def trace_priority(result: Result, name: str) -> tuple[int, ...]:
 
 def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> dict[str, Path]:
     """Save the result's traces, and return their paths by property."""
-    stem = result.system.trace_stem
+    stem = result.system.trace_files.stem
     if folder is None or stem is None:
         return {}
     return {

@@ -115,7 +115,7 @@ def run(
         click.get_current_context().with_resource(system.imports())
         timing = parse_timing(system, spread, parse_assignments(faults, "--fault"), most)
         try:
-            configs = with_stubs(system.node_configs(mutant), stubs)
+            configs = with_stubs(system.deployment.node_configs(mutant), stubs)
         except ModelError as error:
             if not isinstance(error.__cause__, HandlerError):
                 raise
@@ -145,7 +145,9 @@ def run(
                 report.warn("interrupted; the results cover the finished runs")
         if secret is None:
             report.warn(NO_SECRET)
-        system = system.allowing_losses(max((record.lost for record, _ in runs), default=0))
+        system = system.deployment.allowing_losses(
+            max((record.lost for record, _ in runs), default=0)
+        )
         with report.redirect_model_output(), report.progress(f"check {system.name}") as progress:
             verdicts = (
                 api.check(system, max_states=MAX_CHECKED_STATES, progress=progress).verdicts
@@ -201,7 +203,7 @@ def parse_timing(
     loss = values.get("loss", 0.0)
     if not 0 <= loss <= 1:
         raise ModelError(f"--fault loss must be between 0 and 1, got {faults['loss']}")
-    if loss and not system.tolerates_loss:
+    if loss and not system.deployment.tolerates_loss:
         raise ModelError(
             "--fault loss: the model allows no losses; add --reading acknowledged-links=on, which"
             " mft-pubsub-r has, or `losses` to your network"
@@ -239,7 +241,7 @@ def execute_runs(
         for number in range(times):
             record = runner.run(driver.run(f"{seed} {number}"))
             folder = root / f"{number:04}"
-            lossy_system = system.allowing_losses(record.lost)
+            lossy_system = system.deployment.allowing_losses(record.lost)
             for old in folder.glob("*.ndjson"):
                 reject_newer_log(old)
             for old in (
@@ -248,7 +250,7 @@ def execute_runs(
             ):
                 old.unlink(missing_ok=True)
             for file, text in (
-                lossy_system.log_manifest(),
+                lossy_system.deployment.log_manifest(),
                 *((log_file_name(node), add_marker(log)) for node, log in record.logs.items()),
             ):
                 write_text(folder / file, text)
@@ -264,7 +266,8 @@ def outcome(
 ) -> tuple[str, str, str]:
     """Return a run's table cells: its deliveries, its violations, and whether it conforms."""
     deliveries = "; ".join(
-        f"{s}: {', '.join(received_events(record.logs[s])) or '–'}" for s in system.subscribers
+        f"{s}: {', '.join(received_events(record.logs[s])) or '–'}"
+        for s in system.deployment.subscribers
     )
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
     possible = [f"possibly {prop}" for prop in (*validation.ambiguous, *validation.undecided)]
@@ -306,7 +309,7 @@ def print_summary(
     outcomes = Counter(outcome(system, record, validation) for record, validation in runs)
     columns = ["runs", "received", "properties violated", "a run of the model?"]
     rows = [[str(n), *cells] for cells, n in outcomes.most_common()]
-    if not system.subscribers:
+    if not system.deployment.subscribers:
         for row in (columns, *rows):
             del row[1]
     report.table(columns, rows)
@@ -331,7 +334,7 @@ def print_summary(
     if (index := first.get(NO_EXCEPTION)) is not None:
         report.say(f"{NO_EXCEPTION} is violated in run {index + 1}: {runs[index][1].exception}")
     if violated and not logs:
-        option = "" if system.required_target is None else f" --of {name}"
+        option = "" if system.trace_files.required_target is None else f" --of {name}"
         command = f"`roamcheck validate DIR/{min(first.values()):04}{option} --tell`"
         report.say(f"to see the first violation, rerun with --logs DIR, then use {command}")
 

@@ -193,7 +193,7 @@ def search_target(
             compare=options["compare"],
             progress=lambda progress: show(progress_text(system.name, progress)),
         )
-    if result.model is not None and not system.measures():
+    if result.model is not None and not system.builder().measures():
         warn_unused(["no_targets"], "on a model without measures")
     paths = reporter.record(result)
     if not reporter.lines.quiet:

@@ -103,7 +103,7 @@ def serve(
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         click.get_current_context().with_resource(system.imports())
-        configs = with_stubs(system.node_configs(mutant), stubs)
+        configs = with_stubs(system.deployment.node_configs(mutant), stubs)
         addresses = read_addresses(peers, configs)
         if node not in configs:
             raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")

@@ -180,7 +180,7 @@ def simulate(
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system = load_target(name, {**options, "mutant": mutant}, given)
         runs = runs or DEFAULT_RUNS
-        if system.trace_stem is None:
+        if system.trace_files.stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):
             require_writable_folder(Path(folder))
@@ -191,7 +191,7 @@ def simulate(
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
     except RoamcheckError as error:
         sys.exit(refuse_target(name, error, lines))
-    for warning in filter(None, (result.unused_option, *result.system.warnings(None, None))):
+    for warning in filter(None, (result.unused_option, *result.warnings)):
         report.warn(f"warning: {system.name}: {warning}")
     lines.add(result.to_json(paths))
     lines.close()

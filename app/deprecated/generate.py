@@ -45,7 +45,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
     bounds = GenerationLimits(count, options["brokers"], options["subscribers"], options["budget"])
-    make = partial(draw_scenario, bounds=bounds, protocol=protocol)
+    make = partial(draw_scenario, limits=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
         scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
             make, count, options["seed"]

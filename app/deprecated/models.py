@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
+from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.system import T
 from roamcheck.model.deprecated import Effect, SelectedFootprint
@@ -25,14 +26,25 @@ class ModelSystem(NetworkSystem):
 
     model: Model
 
-    def with_model(self, use: Callable[[Model], T]) -> T:
-        return use(self.model)
+    def builder(self) -> NetworkBuilder:
+        return GivenModel(self, self.model)
 
     def heading(self) -> list[str]:
         return [self.name]
 
     def is_required(self, name: str) -> bool:
         return all(prop.required for prop in self.model.properties if prop.name == name)
+
+
+class GivenModel(NetworkBuilder):
+    """A builder that compiles nothing."""
+
+    def __init__(self, system: ModelSystem, model: Model) -> None:
+        super().__init__(system)
+        self.given = model
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        return use(self.given)
 
 
 def system_of(model: Model) -> ModelSystem:

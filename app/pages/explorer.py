@@ -84,7 +84,9 @@ class Explorer:
     ) -> None:
         if result.model is None:
             raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
-        self.system, self.root, self.lock = result.system, f"/{token}/", Lock()
+        self.builder = result.system.builder()
+        self.root = f"/{token}/"
+        self.lock = Lock()
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
         # Addresses name steps by these numbers, which survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
@@ -94,7 +96,7 @@ class Explorer:
         if result.failure is None:
             self.load(result.model)
         else:  # the result's model may exclude the steps that raise
-            self.system.with_model(self.load)
+            self.builder.with_model(self.load)
 
     def load(self, model: Model) -> None:
         """Use this build of the model from now on."""
@@ -130,7 +132,7 @@ class Explorer:
         with self.lock:
             with suppress(RebuildModel):
                 return attempt(self.model)
-            return self.system.with_model(attempt)
+            return self.builder.with_model(attempt)
 
     def query(self, path: Execution, selected: str) -> dict[str, object]:
         """Return the URL parameters that encode a path and the selected property."""
@@ -196,7 +198,7 @@ class Explorer:
         is_known = all(0 <= index < len(self.model.steps) for index in path.steps)
         if not is_known or not 0 <= path.initial < len(self.model.initial_states):
             raise UsageError("the model has no such step or initial state")
-        trace = build_trace(self.system, self.model, path, engine="explore")
+        trace = build_trace(self.builder.system, self.model, path, engine="explore")
         if any(step.error for step in trace.steps[:-1]):
             raise UsageError("no step can follow an exception")
         for name in dict.fromkeys(
@@ -219,7 +221,7 @@ class Explorer:
         numbers = count(trace.length + 2)
         # The many partitions come last, so that the limit on next steps hides nothing else.
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
-            step = execute_step(self.system.presenter, self.model, 0, index, state)
+            step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
             if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
                 for option in (step, *self.longer_wait(step)):
                     yield from with_times([replace(option, number=next(numbers))], trace.time or 0)
@@ -239,7 +241,7 @@ class Explorer:
 
     def nodes(self, state: State) -> dict[str, Any]:
         """Return the node objects by name, for conditions to read."""
-        nodes = self.system.presenter.nodes(self.model, state).items()
+        nodes = self.builder.system.presenter.nodes(self.model, state).items()
         return {name: self.restore(n) if isinstance(n, Snapshot) else n for name, n in nodes}
 
     def outlook_label(self, state: State, selected: str) -> str:

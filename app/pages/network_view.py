@@ -44,7 +44,7 @@ from .view import (
 
 def commands(trace: Trace, file_name: str) -> list[str]:
     """Return the command that replays the trace."""
-    model = Path(str(trace.system.required_target))
+    model = Path(str(trace.system.trace_files.required_target))
     return [f"roamcheck replay {file_name} --model {model.name if model.is_absolute() else model}"]
 
 

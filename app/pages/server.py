@@ -95,7 +95,7 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
 
     @app.get(f"/{token}/trace")  # type: ignore[untyped-decorator]
     def trace() -> object:
-        name = f"{explorer.system.name}.explored.jsonl"
+        name = f"{explorer.builder.system.name}.explored.jsonl"
         bottle.response.content_type = "application/jsonl"
         bottle.response.set_header("Content-Disposition", f'attachment; filename="{name}"')
         return respond(lambda path, selected: explorer.trace(path, selected).dumps())

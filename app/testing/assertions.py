@@ -148,7 +148,7 @@ class ModelAssertions:
         stem = stem if stem.endswith(name) else f"{stem}.{safe_stem(name)}"
         if len(stem) >= MAX_STEM_LENGTH:
             stem = f"{stem[:60]}-{sha256(stem.encode()).hexdigest()[:8]}-{stem[-60:]}"
-        if folder is not None and self.system.trace_stem is not None:
+        if folder is not None and self.system.trace_files.stem is not None:
             yield Path(folder) / f"{stem}.jsonl"
             yield from (Path(folder) / f"{stem}.{number}.jsonl" for number in count(2))
 

@@ -49,7 +49,7 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     results = config.stash.setdefault(RESULTS, {})
     digest = system.digest()
     # Python code can depend on more than its sources, for example on a monkeypatched value.
-    is_cacheable = digest is not None and system.required_target is None
+    is_cacheable = digest is not None and system.trace_files.required_target is None
     key = digest, system.selected, choice
     if key in results:
         return results[key]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.storage.sources import version
-from roamcheck.checker.system import System
+from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.verdicts import vacuity
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress, StepFailed
@@ -34,7 +34,9 @@ PROBE_STATES = 2_000  # explored on the driver before Spark starts
 
 
 @contextmanager
-def engine_resources(system: System, name: str, options: EngineOptions) -> Iterator[dict[str, Any]]:
+def engine_resources(
+    builder: ModelBuilder, name: str, options: EngineOptions
+) -> Iterator[dict[str, Any]]:
     """Yield the keywords of `explore` that outlive a rebuild of the model: the Spark cluster."""
     if name != "spark":
         yield {}
@@ -43,7 +45,7 @@ def engine_resources(system: System, name: str, options: EngineOptions) -> Itera
 
     where = spark_options(options)
     if checkpoint_file(options) is None:
-        system.with_model(partial(probe_branching, options))
+        builder.with_model(partial(probe_branching, options))
     with open_cluster(where) as cluster:
         yield {"cluster": cluster}
 
@@ -63,27 +65,27 @@ def probe_branching(options: EngineOptions, model: Model) -> None:
 
 
 def explore(
-    system: System,
+    builder: ModelBuilder,
     model: Model,
     name: str,
     options: EngineOptions,
     progress: Observer | None,
     **resources: Any,
 ) -> Exploration:
-    """Explore `model`, which was built from `system`, with the engine `name`."""
+    """Explore `model`, the latest one of `builder`, with the engine `name`."""
     # An exception ends every search. If one is asked for, the last witness must not end it sooner.
-    awaits_exception = NO_EXCEPTION in system.selected and all(
+    awaits_exception = NO_EXCEPTION in builder.system.selected and all(
         prop.kind is PropertyKind.REACHABILITY for prop in model.properties
     )
     engine = partial(
-        ENGINES[name](system, model, options),
+        ENGINES[name](builder, model, options),
         max_states=options.max_states,
         max_depth=options.max_depth,
         first=options.first and not awaits_exception,
         observe=progress,
         **resources,
     )
-    if (symmetric := system.symmetric_model(model)) is not None:
+    if (symmetric := builder.symmetric_model(model)) is not None:
         from .symmetry.reduction import as_reduced
 
         return as_reduced(engine(symmetric, reduce=False), symmetric)  # no partial-order reduction
@@ -92,13 +94,14 @@ def explore(
     )
 
 
-def reference_engine(system: System, model: Model, options: EngineOptions) -> Engine:
+def reference_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -> Engine:
     return reference.explore
 
 
-def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engine:
+def tabled_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -> Engine:
     """Return the default engine (memoized, then compiled) with its options bound."""
-    reduce, checkpoint = options.reduce and not options.debug, None
+    reduce = options.reduce and not options.debug
+    checkpoint = None
     if recurrent := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
         for name in ("checkpoint", "max_memory", "debug", "workers"):
             if getattr(options, name) != getattr(EngineOptions(), name):
@@ -110,9 +113,9 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
         from .compiled.storage.checkpoint import Checkpoint  # loads numpy
         from .observations import Observations
 
-        inputs = checkpoint_inputs(system, model, reduce, options.fingerprint_bits)
+        inputs = checkpoint_inputs(builder, model, reduce, options.fingerprint_bits)
         checkpoint = Checkpoint(
-            Path(options.checkpoint), inputs, options.resume, Observations(model, system)
+            Path(options.checkpoint), inputs, options.resume, Observations(model, builder)
         )
     return partial(
         auto.explore,
@@ -125,13 +128,15 @@ def tabled_engine(system: System, model: Model, options: EngineOptions) -> Engin
     )
 
 
-def spark_engine(system: System, model: Model, options: EngineOptions) -> Engine:
+def spark_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -> Engine:
     from .distributed import engine as spark
     from .distributed.replica import shipped_factory
 
-    where = replace(spark_options(options), identity=checkpoint_inputs(system, model, False, 64))
-    factory = shipped_factory(system)
-    return partial(spark.explore, model_factory=factory, system=system, options=where)
+    where = replace(
+        spark_options(options), identity=checkpoint_inputs(builder, model, reduce=False, bits=64)
+    )
+    factory = shipped_factory(builder)
+    return partial(spark.explore, model_factory=factory, builder=builder, options=where)
 
 
 def spark_options(options: EngineOptions) -> SparkOptions:
@@ -148,17 +153,20 @@ def spark_options(options: EngineOptions) -> SparkOptions:
 ENGINES = {"tabled": tabled_engine, "reference": reference_engine, "spark": spark_engine}
 
 
-def checkpoint_inputs(system: System, model: Model, reduce: bool, bits: int) -> dict[str, Any]:
+def checkpoint_inputs(
+    builder: ModelBuilder, model: Model, reduce: bool, bits: int
+) -> dict[str, Any]:
     """Return everything that the stored states depend on."""
+    system = builder.system
     return {
         "version": version(),
         **system.settings(),
         "source SHA-256": system.sources(),
-        **system.library_inputs(),
+        **builder.library_inputs(),
         "properties": [prop.name for prop in model.properties],
         "reductions": ["partial-order"] if reduce else [],
         "fingerprint bits": bits,
-        BRANCHING: system.branching(),
+        BRANCHING: dict(system.branch_limits),
     }
 
 
@@ -183,8 +191,9 @@ def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
     return {}
 
 
-def prepare_checkpoint(system: System, name: str, options: EngineOptions) -> None:
-    """Make the system build the same steps as the search that wrote the checkpoint."""
+def prepare_checkpoint(builder: ModelBuilder, name: str, options: EngineOptions) -> None:
+    """Have the builder make the same steps as the search that wrote the checkpoint."""
+    system = builder.system
     is_only_shared_folder = name == "spark" and not options.resume
     if options.checkpoint is not None and system.digest() is None and not is_only_shared_folder:
         raise UsageError(
@@ -192,7 +201,8 @@ def prepare_checkpoint(system: System, name: str, options: EngineOptions) -> Non
             " 'package.module:function' instead of an object"
         )
     if checkpoint_file(options) is not None:
-        system.branching(stored_checkpoint(options).get("about", {}).get(BRANCHING))
+        limits = stored_checkpoint(options).get("about", {}).get(BRANCHING) or {}
+        builder.system = system.with_branch_limits(limits)
     elif options.resume:
         LOG.warning("note: %s holds no checkpoint yet; starting a new search", options.checkpoint)
 

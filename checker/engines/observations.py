@@ -8,38 +8,38 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from roamcheck.checker.loading.networks import NetworkSystem
-from roamcheck.checker.system import System
+from roamcheck.checker.loading.network_builder import NetworkBuilder
+from roamcheck.checker.system import ModelBuilder
 from roamcheck.model.interface import Model
 
 Observation = tuple[str, ...]  # a kind, a node or constraint, and an event, timer, warning or place
 
 
 class Observations:
-    """This process's observations on `model`, which is the latest one built from `system`."""
+    """This process's observations on `model`, which is the latest one of `builder`."""
 
-    def __init__(self, model: Model, system: System | None) -> None:
+    def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
         self.model = model
-        self.system = system if isinstance(system, NetworkSystem) else None
-        self.compiler = None if self.system is None else self.system.compilers[0]
+        self.builder = builder if isinstance(builder, NetworkBuilder) else None
+        self.compiler = None if self.builder is None else self.builder.compiler
 
     def collect(self) -> list[Observation]:
         """Return them all. Raises ModelError if a class node has changed state outside itself."""
-        if self.system is None or self.compiler is None:
+        if self.builder is None or self.compiler is None:
             return []
         result: list[Observation] = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
         result += [("timer", *timer) for timer in self.compiler.deferred_timers.items()]
         for name, places in self.model.exceeded_bounds.items():
             result += [("bound", name, place) for place in sorted(places)]
-        if (lowering := self.system.lowering) is not None:
-            with self.system.imports():
+        if (lowering := self.builder.lowering) is not None:
+            with self.builder.system.imports():
                 result += [("warning", "", text) for text in lowering.verified_warnings()]
         return result
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
         """Add the observations of another process."""
         for kind, subject, detail in observations:
-            assert self.system is not None
+            assert self.builder is not None
             assert self.compiler is not None
             if kind == "event":
                 self.compiler.events_seen.add((subject, detail))
@@ -48,5 +48,5 @@ class Observations:
             elif kind == "bound":
                 self.model.exceeded_bounds.setdefault(subject, set()).add(detail)
             else:
-                assert self.system.lowering is not None
-                self.system.lowering.nodes.findings.add_warnings([detail])
+                assert self.builder.lowering is not None
+                self.builder.lowering.nodes.findings.add_warnings([detail])

@@ -35,6 +35,7 @@ from roamcheck.spec.readings import NAMED_SETS
 
 from . import networks
 from .factories import as_params, build_network, find_factory, param_texts
+from .network_builder import RELINKS
 from .networks import UNNAMED, NetworkSystem
 from .projects import Project
 
@@ -162,7 +163,8 @@ def configure_scenario(
     from roamcheck.checker.pubsub.config import make_config
     from roamcheck.checker.pubsub.system import ScenarioSystem
 
-    scenario, file = read_scenario(target), target if isinstance(target, str) else None
+    scenario = read_scenario(target)
+    file = target if isinstance(target, str) else None
     if params:
         raise UsageError(
             f"--set (params) applies only to Python models; {scenario.name} is a scenario"
@@ -275,20 +277,27 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     variants = [system]
     if "world" not in recording.inputs and not isinstance(target, System):
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
-    variants += [variant.with_relinks() for variant in variants]
-    kept = recording.inputs.get("keeps_dict_order")
-    variants = [variant.keeping_dict_order(kept) for variant in variants]
-    for variant in variants:
-        if tick := recording.inputs.get("tick_microseconds"):
-            variant.branching({f"{TICK_DIVIDES}{tick}": 1})
-        variant.branching(
-            {EXPLICIT if recording.inputs.get("explicit_duplicates") else PERSISTENT: 1}
-        )
+    variants += [variant.with_branch_limits({RELINKS: 1}) for variant in variants]
+    variants = [as_recorded(variant, recording.inputs) for variant in variants]
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
-    system = next(matching, system)
+    system = next(matching, variants[0])
     if places := recording.inputs.get("excluded_failures"):
         system = with_needed_exclusions(system, tuple(places), recording)
     return system, recording
+
+
+def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:
+    """Return the system with what the search that wrote a trace had learned about it."""
+    learned = [EXPLICIT if inputs.get("explicit_duplicates") else PERSISTENT]
+    if tick := inputs.get("tick_microseconds"):
+        learned.append(f"{TICK_DIVIDES}{tick}")
+    if system.network.blueprints():
+        from roamcheck.model.classes.merging import KEEPS_ORDER
+
+        ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
+        learned += [KEEPS_ORDER + name for name in ordered_classes or ()]
+        system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
+    return system.with_branch_limits(dict.fromkeys(learned, 1))
 
 
 def with_needed_exclusions(
@@ -306,7 +315,6 @@ def with_needed_exclusions(
             return None
 
     excluding = replace(system, excluded_failures=places)
-    excluding.branching(system.branching())
     return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
 
 
@@ -318,7 +326,8 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
     if isinstance(target, System):
         return target
     if target is not None:  # the recorded options, applied to the current version of the scenario
-        free, overlay = config.scenario.free, config.scenario.overlay
+        free = config.scenario.free
+        overlay = config.scenario.overlay
         current = load(
             target, protocol=config.protocol, periods=overlay.periods if overlay else None
         )
@@ -331,7 +340,7 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
 
 def system_for_network_trace(path: str, inputs: Mapping[str, Any], target: Any) -> NetworkSystem:
     if isinstance(target, NetworkSystem):
-        return replace(target, selected=())
+        return replace(target, selected=(), branch_limits={})
     name = inputs["network"]
     if match := FILE_TARGET.fullmatch(name):  # release 0.1 stored the file with --checkpoint
         name = match[2] or UNNAMED
@@ -347,7 +356,8 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     trace = replay_recording(system, recording)
     if isinstance(recording, network_format.NetworkRecording):
-        recorded, current = recording.inputs.get("model_digest"), system.digest()
+        recorded = recording.inputs.get("model_digest")
+        current = system.digest()
         if recorded and current and recorded not in (current, system.without_capacity().digest()):
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
@@ -372,9 +382,10 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
         return load(target or stored, **options).on_sockets()
     if target is None:
         raise FileError(f"{folder}: holds logs of a Python network; name it with --of FILE.py")
-    params, losses = manifest.get("set"), manifest.get("losses", 0)
+    params = manifest.get("set")
+    losses = manifest.get("losses", 0)
     if not isinstance(params, dict) or not isinstance(losses, int):
         raise FileError(f'{path}: expected an object such as {{"set": {{}}, "losses": 0}}')
     if not isinstance(target, Network | System):
         options["params"] = {**as_params(params), **(options.get("params") or {})}
-    return load(target, **options).on_sockets().allowing_losses(losses)
+    return load(target, **options).on_sockets().deployment.allowing_losses(losses)

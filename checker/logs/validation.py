@@ -181,8 +181,14 @@ class ValidationResult:
 
 def validate_logs(system: System, folder: Path) -> ValidationResult:
     """Validate the logs in `folder` against the system. Raises FileError."""
-    result = system.with_layout(partial(validate_model, system, folder, monotonic()))
-    for difference, variant in system.alternatives() if result.verdict is Conformance.NONE else ():
+    builder = system.builder()
+    start_time = monotonic()
+    result = builder.with_layout(
+        lambda model, layout: validate_model(builder.system, folder, start_time, model, layout)
+    )
+    for difference, variant in (
+        system.deployment.alternatives() if result.verdict is Conformance.NONE else ()
+    ):
         if fits(variant, folder):
             return replace(result, alternative=difference)
     return result
@@ -192,7 +198,7 @@ def fits(variant: System, folder: Path) -> bool:
     """Return whether a short search matches every line of the logs."""
     search = partial(match_logs, folder, monotonic(), is_quick=True)
     try:
-        return variant.with_layout(search)[1].is_complete
+        return variant.builder().with_layout(search)[1].is_complete
     except ModelError:  # the assumption does not apply, such as losses over TCP
         return False
 

@@ -8,8 +8,8 @@ from functools import cached_property
 from types import ModuleType
 from typing import Any, Self
 
-from roamcheck.checker.system import System, T, json_digest
-from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.system import Deployment, ModelBuilder, System, T, json_digest
+from roamcheck.checker.traces.trace import Trace, TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import NodeLayout
@@ -46,7 +46,6 @@ class ScenarioSystem(System):
     config: ScenarioConfig
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
-    coverage: GuardCoverage | None = None
 
     @property
     def name(self) -> str:
@@ -79,7 +78,13 @@ class ScenarioSystem(System):
             *([] if self.mutant is None else [f"with the mutant {self.mutant}"]),
         ]
 
-    # ---- checking --------------------------------------------------------------------------------
+    def why_not_applicable(self) -> str | None:
+        return self.config.why_not_applicable()
+
+    def is_required(self, name: str) -> bool:
+        return name not in PROPERTIES or PROPERTIES[name].required
+
+    # ---- derived systems -------------------------------------------------------------------------
 
     def select(self, properties: Sequence[str]) -> Self:
         if not properties:
@@ -89,6 +94,31 @@ class ScenarioSystem(System):
             names = select_properties(config.scenario, config.protocol, config.readings, names)
         return replace(self, config=replace(config, properties=names), selected=tuple(properties))
 
+    def with_all_properties(self) -> Self:
+        config = self.config
+        names = select_properties(config.scenario, config.protocol, config.readings, ())
+        return replace(self, config=replace(config, properties=names), selected=())
+
+    def assuming(self, **assumptions: Any) -> Self:
+        """Return a copy with the given network assumptions replaced."""
+        assume = replace(self.config.assume, **assumptions)
+        assume = effective_assumptions(assume, KNOWN_PROTOCOLS[self.config.protocol])
+        return replace(self, config=replace(self.config, assume=assume))
+
+    def on_sockets(self) -> Self:
+        self.require_applicable()
+        if self.config.protocol == OVERLAY:
+            raise UsageError(
+                f"{self.name}: a bare overlay cannot run over sockets; add --protocol mft-pubsub"
+            )
+        return self.assuming(world="real", notice="apart", bounce="later", client_links="queued")
+
+    def require_applicable(self) -> None:
+        if (why := self.why_not_applicable()) is not None:
+            raise UsageError(f"{self.name}: {why}")
+
+    # ---- roles -----------------------------------------------------------------------------------
+
     def new_world(self) -> World:
         """Build the scenario's nodes and state layout, with the mutant applied if there is one."""
         if self.mutant is None:
@@ -97,34 +127,66 @@ class ScenarioSystem(System):
 
         return self.config.world(apply(self.mutant))
 
+    def builder(self) -> ScenarioBuilder:
+        return ScenarioBuilder(self)
+
+    @property
+    def presenter(self) -> PubSubPresenter:
+        return PubSubPresenter(self.config)
+
+    @property
+    def trace_files(self) -> TraceFiles:
+        name = f"{self.name}.{self.config.protocol}.{readings_label(self.config)}"
+        return TraceFiles(
+            stem=None if self.mutant else name.removesuffix(".printed"),
+            database_name=name,
+            required_target=None,
+            encode=self.encode,
+        )
+
+    def encode(self, trace: Trace) -> str:
+        if self.mutant is not None:
+            raise UsageError("a mutant's trace cannot be saved: replay uses the printed algorithms")
+        return trace_format.dumps(trace_format.record(self.config, trace))
+
+    @property
+    def deployment(self) -> ScenarioDeployment:
+        return ScenarioDeployment(self)
+
+
+class ScenarioBuilder(ModelBuilder):
+    """A scenario's steps are all known in advance, so its model is built only once."""
+
+    system: ScenarioSystem
+
+    def __init__(self, system: ScenarioSystem) -> None:
+        self.system = system
+        self.coverage: GuardCoverage | None = None
+
     @cached_property
     def compiled(self) -> tuple[Model, World]:
-        if (why := self.why_not_applicable()) is not None:
-            raise UsageError(f"{self.name}: {why}")
-        world = self.new_world()
-        return build(world, self.config.properties), world
+        system = self.system
+        system.require_applicable()
+        if self.coverage is not None:
+            system = replace(system, algorithms=self.coverage.algorithms)
+        world = system.new_world()
+        return build(world, system.config.properties), world
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         return use(*self.compiled)
 
-    def why_not_applicable(self) -> str | None:
-        return self.config.why_not_applicable()
-
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
-        config = self.config
+        config = self.system.config
         reasons = {
-            name: self.why_not_applicable() or config.not_applicable(name)
+            name: config.why_not_applicable() or config.not_applicable(name)
             for name in config.properties
         }
         return {
             name: NotApplicable(why) if why else verdicts[name] for name, why in reasons.items()
         }
 
-    def is_required(self, name: str) -> bool:
-        return name not in PROPERTIES or PROPERTIES[name].required
-
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
-        yield from scenario_warnings(self.config.effective_scenario())
+        yield from scenario_warnings(self.system.config.effective_scenario())
         if model is None or exploration is None or not exploration.complete:
             return
         for step in (model.steps[index] for index in exploration.unfired):
@@ -138,111 +200,70 @@ class ScenarioSystem(System):
             )
 
     def measures(self) -> tuple[Measure, ...]:
-        return measures(self.compiled[1])
+        _, world = self.compiled
+        return measures(world)
 
-    def with_coverage(self) -> Self:
-        if self.mutant is not None:
-            return self
-        coverage = GuardCoverage()
-        return replace(self, coverage=coverage, algorithms=coverage.algorithms)
+    def count_guards(self) -> None:
+        if self.system.mutant is None:  # a mutant replaces the modules that would be counted
+            self.coverage = GuardCoverage()
 
-    def without_coverage(self) -> Self:
-        algorithms = self.algorithms if self.coverage is None else None
-        return replace(self, coverage=None, algorithms=algorithms)
-
-    def guard_coverage(self) -> dict[str, list[str]] | None:
+    def uncovered_guards(self) -> dict[str, list[str]] | None:
         if self.coverage is None:
             return None
-        guards = uncovered_guards(self.coverage, KNOWN_PROTOCOLS[self.config.protocol])
+        guards = uncovered_guards(self.coverage, KNOWN_PROTOCOLS[self.system.config.protocol])
         return dict(
             zip(("never_true", "never_false", "never_asked"), map(list, guards), strict=True)
         )
 
-    # ---- traces ----------------------------------------------------------------------------------
 
-    @property
-    def presenter(self) -> PubSubPresenter:
-        return PubSubPresenter(self.config)
-
-    @property
-    def trace_stem(self) -> str | None:
-        return None if self.mutant else self.database_name.removesuffix(".printed")
-
-    @property
-    def database_name(self) -> str:
-        return f"{self.name}.{self.config.protocol}.{readings_label(self.config)}"
-
-    def with_all_properties(self) -> Self:
-        config = self.config
-        names = select_properties(config.scenario, config.protocol, config.readings, ())
-        return replace(self, config=replace(config, properties=names), selected=())
-
-    def encode(self, trace: Trace) -> str:
-        if self.mutant is not None:
-            raise UsageError("a mutant's trace cannot be saved: replay uses the printed algorithms")
-        return trace_format.dumps(trace_format.record(self.config, trace))
-
-    # ---- running over sockets, and validating logs -----------------------------------------------
-
-    def assuming(self, **assumptions: Any) -> Self:
-        """Return a copy with the given network assumptions replaced."""
-        assume = replace(self.config.assume, **assumptions)
-        assume = effective_assumptions(assume, KNOWN_PROTOCOLS[self.config.protocol])
-        return replace(self, config=replace(self.config, assume=assume))
-
-    def on_sockets(self) -> Self:
-        if (why := self.why_not_applicable()) is not None:
-            raise UsageError(f"{self.name}: {why}")
-        if self.config.protocol == OVERLAY:
-            raise UsageError(
-                f"{self.name}: a bare overlay cannot run over sockets; add --protocol mft-pubsub"
-            )
-        return self.assuming(world="real", notice="apart", bounce="later", client_links="queued")
+@dataclass(frozen=True)
+class ScenarioDeployment(Deployment):
+    system: ScenarioSystem
 
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
-        plain = self.node_config()
+        plain = node_config(self.system)
         name, _, only = (mutant or "").partition("@")
         if only and only not in plain.layout.nodes:
             raise UsageError(f"--mutant {mutant}: the scenario has no node {only}")
-        mutated = replace(self, mutant=name).node_config() if name else plain
+        mutated = node_config(replace(self.system, mutant=name)) if name else plain
         return {node: mutated if only in ("", node) else plain for node in plain.layout.nodes}
-
-    def node_config(self) -> NodeConfig:
-        """Return the configuration for running the nodes as processes, without auxiliary state."""
-        world = self.new_world()
-        world.family = replace(world.family, notes=False)  # notes exist only in the checker
-        state = zip(world.names, initial_state(world), strict=True)
-        initial = {name: world.wrap_node(name, value) for name, value in state}
-        return NodeConfig(world, [initial], log_codec(world), format_error=format_error)
 
     @property
     def tolerates_loss(self) -> bool:
-        return self.config.readings.acknowledged_links == "on"
+        return self.system.config.readings.acknowledged_links == "on"
 
     @property
     def subscribers(self) -> tuple[str, ...]:
-        return tuple(subscriber.name for subscriber in self.config.scenario.subscribers)
+        return tuple(subscriber.name for subscriber in self.system.config.scenario.subscribers)
 
-    def allowing_losses(self, count: int) -> Self:
+    def allowing_losses(self, count: int) -> ScenarioSystem:
         if not count:
-            return self
-        scenario = self.config.scenario
+            return self.system
+        scenario = self.system.config.scenario
         free = replace(scenario.free, losses=max(count, scenario.free.losses))
-        config = replace(self.config, scenario=replace(scenario, free=free))
-        return replace(self, config=config).assuming(radio="silent")
+        config = replace(self.system.config, scenario=replace(scenario, free=free))
+        return replace(self.system, config=config).assuming(radio="silent")
 
     def log_manifest(self) -> tuple[str, str]:
-        scenario = replace(
-            self.config.effective_scenario(), protocol=self.config.protocol, expect=()
-        )
+        config = self.system.config
+        scenario = replace(config.effective_scenario(), protocol=config.protocol, expect=())
         return SCENARIO_MANIFEST, to_toml(scenario)
 
-    def alternatives(self) -> Iterator[tuple[str, Self]]:
+    def alternatives(self) -> Iterator[tuple[str, ScenarioSystem]]:
         variants = {
-            f"{name.replace('_', '-')} = {value}": self.assuming(**{name: value})
+            f"{name.replace('_', '-')} = {value}": self.system.assuming(**{name: value})
             for name, value in ALTERNATIVES
         }
         variants["radio = silent"] = self.allowing_losses(ALTERNATIVE_LOSSES)
         for difference, variant in variants.items():
-            if variant.config.assume != self.config.assume:
+            if variant.config.assume != self.system.config.assume:
                 yield difference, variant
+
+
+def node_config(system: ScenarioSystem) -> NodeConfig:
+    """Return the configuration for running the nodes as processes, without auxiliary state."""
+    world = system.new_world()
+    world.family = replace(world.family, notes=False)  # notes exist only in the checker
+    state = zip(world.names, initial_state(world), strict=True)
+    initial = {name: world.wrap_node(name, value) for name, value in state}
+    return NodeConfig(world, [initial], log_codec(world), format_error=format_error)

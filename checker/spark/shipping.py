@@ -110,8 +110,7 @@ class ShippedSystem(ShippedTarget):
             raise ShippingError(
                 f"{system.name} has other settings on an executor than on the driver"
             )
-        system.branching(self.branch_limits)
-        return loader.load(system, **options)
+        return loader.load(system.with_branch_limits(self.branch_limits), **options)
 
 
 def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> ShippedTarget:
@@ -136,7 +135,7 @@ def ship_system(system: System) -> ShippedSystem:
     target: ShippedTarget
     settings: tuple[Mapping[str, Any], ...] = ()
     if not isinstance(system, NetworkSystem):
-        target = ShippedScenario(str(system.digest()), system.without_coverage(), system.file)
+        target = ShippedScenario(str(system.digest()), system, system.file)
     elif system.project is not None and system.file and is_reloadable(system, system.project):
         file = f"{loader.split_target(system.file)[0]}:{system.name}"
         target = ship_file(file, system.project, strings_in([system.params]))
@@ -150,7 +149,7 @@ def ship_system(system: System) -> ShippedSystem:
             shipped = ship_object(replace(system, project=None, import_context=None), ())
         target = replace(shipped, original=system)
     digest = json_digest([system.settings(), target.digest])
-    return ShippedSystem(digest, target, system.branching(), *settings)
+    return ShippedSystem(digest, target, system.branch_limits, *settings)
 
 
 def is_reloadable(system: NetworkSystem, project: Project) -> bool:

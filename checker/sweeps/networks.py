@@ -61,16 +61,17 @@ def plan_network(
     limits.validate()
     shipped = ship(target, points)
     system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
+    builder = system.builder()
     if system.selected:
-        system.with_model(lambda _: None)  # reports a misspelt property before any work
+        builder.with_model(lambda _: None)  # reports a misspelt property before any work
     elif isinstance(system, NetworkSystem) and system.network.blueprints():
         with suppress(ModelError):  # the job of this point reports it
-            system.with_model(lambda _: None)  # finds the libraries
+            builder.with_model(lambda _: None)  # finds the libraries
     asked = {
         "network": system.name,
         SOURCES: system.sources(),
         "checksum of the model's code and data": shipped.digest,
-        **system.library_inputs(),
+        **builder.library_inputs(),
         "--world": sorted(worlds),
         "--property": sorted(system.selected),
         "--max-states": limits.max_states,
@@ -80,7 +81,7 @@ def plan_network(
     }
     place = system.file or system.name
     checker = NetworkChecker(
-        limits, shipped, system.name, place, system.selected, system.library_hashes()
+        limits, shipped, system.name, place, system.selected, builder.library_hashes()
     )
     jobs = JobList(grid_jobs(signature(asked), points, worlds))
     return Plan(NETWORK, asked, jobs, limits, checker)

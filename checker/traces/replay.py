@@ -109,7 +109,8 @@ def replay_recording(system: System, recording: Recording) -> Trace:
 
     Raises ReplayMismatch.
     """
-    return system.with_model(partial(replay_in, system, recording))
+    builder = system.builder()
+    return builder.with_model(lambda model: replay_in(builder.system, recording, model))
 
 
 def starts_in(recording: Recording, model: Model) -> bool:

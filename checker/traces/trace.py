@@ -9,7 +9,7 @@ from __future__ import annotations
 import builtins
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -212,7 +212,7 @@ class Trace:
 
     def dumps(self) -> str:
         """Return the contents of the trace file (JSON Lines)."""
-        return self.system.encode(self)
+        return self.system.trace_files.encode(self)
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write the trace file, which `replay` reads."""
@@ -229,6 +229,16 @@ class Trace:
         return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
 
 
+@dataclass(frozen=True, kw_only=True)
+class TraceFiles:
+    """How a system's traces are named and written."""
+
+    stem: str | None  # the start of their names; None if traces cannot be saved
+    database_name: str  # the model's subfolder in a Hypothesis example database
+    required_target: str | None  # what `replay` and `validate` need; None: files are self-contained
+    encode: Callable[[Trace], str]  # returns the contents of a trace's file
+
+
 class TraceSource(Protocol):
     """The part of a `System` that a trace uses."""
 
@@ -239,13 +249,14 @@ class TraceSource(Protocol):
     def presenter(self) -> Presenter: ...
 
     @property
-    def required_target(self) -> str | None: ...
+    def branch_limits(self) -> Mapping[str, int]: ...
+
+    @property
+    def trace_files(self) -> TraceFiles: ...
 
     def imports(self) -> AbstractContextManager[object]: ...
 
     def heading(self) -> list[str]: ...
-
-    def encode(self, trace: Trace) -> str: ...
 
 
 class Presenter(ABC):

@@ -20,9 +20,8 @@ def combine(earlier: Result, later: Result) -> Result:
         properties[f"{NO_EXCEPTION}-{len(earlier.failures) + 1}"] = later[NO_EXCEPTION]
     return replace(
         later,
-        system=earlier.system,
+        system=earlier.system.with_branch_limits(later.system.branch_limits),  # no exclusions
         properties=properties,
-        stats=replace(later.stats, seconds=earlier.stats.seconds + later.stats.seconds),
         disagreements=(*earlier.disagreements, *later.disagreements),
     )
 

@@ -100,14 +100,14 @@ def test_limit_keeps_the_exceptions_and_proves_nothing(model):
 
 @pytest.mark.parametrize(("cause", "code"), [(KeyboardInterrupt(), 130), (ModelError("bad"), 1)])
 def test_stopping_a_later_search_keeps_the_exceptions(model, monkeypatch, cause, code):
-    searches = [pipeline.check_once] * 2
+    searches = [pipeline.make_result] * 2
 
-    def fail_third(*arguments):
+    def fail_third(*arguments, **keywords):
         if not searches:
             raise cause
-        return searches.pop()(*arguments)
+        return searches.pop()(*arguments, **keywords)
 
-    monkeypatch.setattr(pipeline, "check_once", fail_third)
+    monkeypatch.setattr(pipeline, "make_result", fail_third)
     result = check(model)
     assert (len(result.failures), result.exit_code, result["small"].status) == (2, code, "unknown")
     assert any("failed: bad" in warning for warning in result.warnings) == (code == 1)

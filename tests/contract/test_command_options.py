@@ -90,7 +90,7 @@ LOSSY = {
     "--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats",
 }
 CONSISTENT = {"--events 2": "publishers", "--kinds client-move": "leaders"}
-NODES = f"{CHECKER}.pubsub.system.ScenarioSystem.node_configs"
+NODES = f"{CHECKER}.pubsub.system.ScenarioDeployment.node_configs"
 SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(

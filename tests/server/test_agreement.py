@@ -28,7 +28,11 @@ from support.random_networks import random_network
 
 def run(network, folder, times=1, **pace):
     system = load(network).on_sockets()
-    return [*execute_runs(system, system.node_configs(), {}, RunTiming(**pace), times, 0, folder)]
+    return [
+        *execute_runs(
+            system, system.deployment.node_configs(), {}, RunTiming(**pace), times, 0, folder
+        )
+    ]
 
 
 def write_logs(folder, **logs):

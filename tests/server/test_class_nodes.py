@@ -23,7 +23,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 def run(network, folder, times=1, verdict=Conformance.RUN):
     system = load(network).on_sockets()
     timing = RunTiming(move_interval=0.001, time_limit=10)
-    runs = [*execute_runs(system, system.node_configs(), {}, timing, times, 0, folder)]
+    runs = [*execute_runs(system, system.deployment.node_configs(), {}, timing, times, 0, folder)]
     for record, validation in runs:
         assert validation.verdict is verdict, validation
         assert record.is_quiescent or validation.exception
@@ -256,7 +256,7 @@ class Echo(Node):
 
 
 def test_served_class_node_answers_a_plain_client_and_rejects_unknown_classes():
-    config = load(Network({"echo": Echo(), "store": Store()})).node_configs()["echo"]
+    config = load(Network({"echo": Echo(), "store": Store()})).deployment.node_configs()["echo"]
 
     async def converse():
         reader, writer = await asyncio.open_connection(*start_tasks({"echo": config})["echo"])

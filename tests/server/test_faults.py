@@ -46,7 +46,11 @@ TAKEOVER = Path(__file__).parents[2] / "examples" / "classes" / "mqtt_takeover.p
 def run(network, folder, times=1, **pace):
     """Return the records of runs that have ended and match the model."""
     system = load(network).on_sockets()
-    runs = [*execute_runs(system, system.node_configs(), {}, RunTiming(**pace), times, 0, folder)]
+    runs = [
+        *execute_runs(
+            system, system.deployment.node_configs(), {}, RunTiming(**pace), times, 0, folder
+        )
+    ]
     for record, result in runs:
         assert record.is_quiescent
         assert result.verdict is Conformance.RUN, (record, result)
@@ -257,7 +261,7 @@ def test_reversed_timer_range_is_refused(tmp_path):
 
 def test_served_node_numbers_the_overlapping_connections_of_a_plain_client():
     network = Network({"a": Announcer(), "b": Reader()}, [], transport="tcp")
-    config = load(network).node_configs()["a"]
+    config = load(network).deployment.node_configs()["a"]
 
     async def converse():
         address, sockets = start_tasks({"a": config})["a"], []
@@ -289,7 +293,9 @@ def test_served_node_dials_and_closes_without_a_driver(transport):
             self.send(other, "bye")
             self.close(other)
 
-    configs = load(Network({"a": Caller(), "b": Reader()}, [], transport=transport)).node_configs()
+    configs = load(
+        Network({"a": Caller(), "b": Reader()}, [], transport=transport)
+    ).deployment.node_configs()
     a, b = (make_node(name, configs[name]) for name in "ab")
 
     async def until_logged(node, event):

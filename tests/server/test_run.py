@@ -37,7 +37,7 @@ def run_model(
 ) -> list[tuple[RunRecord, ValidationResult]]:
     """Return the runs of a scenario or model file, each with the validation of its logs."""
     system = load(name, **options).on_sockets()
-    configs = system.node_configs(mutant)
+    configs = system.deployment.node_configs(mutant)
     with system.imports():
         addresses = start(configs) if processes else {}
         return [*execute_runs(system, configs, addresses, timing or RunTiming(), times, 0, folder)]

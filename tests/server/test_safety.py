@@ -38,7 +38,7 @@ class Served:
 
     def __init__(self, name="a", secret=None, transport="link", links=()):
         network = Network(dict.fromkeys("abc", Echo()), [*links], transport=transport)
-        self.node = make_node(name, load(network).node_configs()[name], secret)
+        self.node = make_node(name, load(network).deployment.node_configs()[name], secret)
         listener = socket.create_server(LOOPBACK)
         self.address = listener.getsockname()
         self.task = asyncio.create_task(serve(self.node, listener))
@@ -200,7 +200,11 @@ def test_overflow_ends_a_run(tmp_path, monkeypatch):
     monkeypatch.setattr("roamcheck.server.event_loop.MAX_QUEUED_MESSAGES", 2)
     system = load(Network({"a": Burst(), "b": Echo()}))
     with pytest.raises(ModelError, match="queue overflow"):
-        next(execute_runs(system, system.node_configs(), {}, RunTiming(), 1, 0, tmp_path, SECRET))
+        next(
+            execute_runs(
+                system, system.deployment.node_configs(), {}, RunTiming(), 1, 0, tmp_path, SECRET
+            )
+        )
 
 
 @TRANSPORTS

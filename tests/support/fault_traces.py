@@ -39,17 +39,17 @@ def pair(**options):
 
 def walk(network, length, choose):
     """Return the trace of the steps that `choose(position, enabled steps)` picks."""
-    system = load(network)
+    builder = load(network).builder()
 
     def run(model):
-        trace = build_trace(system, model, Execution(), engine="test")
+        trace = build_trace(builder.system, model, Execution(), engine="test")
         while trace.length < length and (enabled := enabled_steps(model, trace.vectors[-1])):
             index = model.steps.index(choose(trace.length, enabled))
             path = Execution((*(step.index for step in trace.steps), index))
-            trace = build_trace(system, model, path, engine="test")
+            trace = build_trace(builder.system, model, path, engine="test")
         return trace
 
-    return system.with_model(run)
+    return builder.with_model(run)
 
 
 def scripted(network, *prefixes):

@@ -38,7 +38,7 @@ def random_logs(system, seed, length):
         execution = LogMatch(0, tuple(path), 0, True, False, state)
         return logs, has_ended, set(check_properties(model, layout, execution))
 
-    return system.with_layout(walk)
+    return system.builder().with_layout(walk)
 
 
 def step_lines(layout, step, state):

@@ -21,7 +21,7 @@ from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.storage.scratch import scratch
-from roamcheck.checker.system import System
+from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -99,7 +99,7 @@ def explore(
     model: Model,
     *,
     model_factory: ModelFactory,
-    system: System | None = None,
+    builder: ModelBuilder | None = None,
     max_states: int | None = None,
     max_depth: int | None = None,
     first: bool = False,
@@ -107,7 +107,7 @@ def explore(
     options: SparkOptions | None = None,
     cluster: Cluster | None = None,
 ) -> Exploration:
-    """Explore `model`, which was built from `system`, on Spark, and return the verdicts.
+    """Explore `model`, the latest one of `builder`, on Spark, and return the verdicts.
 
     Executors build the model with `model_factory`, which must be picklable. A limit, a first
     violation or a failed step stops the search only between BFS levels, so it may exceed
@@ -121,7 +121,7 @@ def explore(
 
         folder = options.folder or stack.enter_context(scratch())
         search = DistributedSearch(
-            Replica(model, system),
+            Replica(model, builder),
             model_factory,
             cluster,
             DistributedManifest(folder.absolute(), options.identity, options.resume),

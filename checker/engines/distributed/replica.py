@@ -11,9 +11,10 @@ from typing import Any
 
 from roamcheck.checker.engines.observations import Observations
 from roamcheck.checker.loading.libraries import require_libraries
+from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.spark.shipping import ship_system
-from roamcheck.checker.system import System, json_digest
+from roamcheck.checker.system import ModelBuilder, System, json_digest
 from roamcheck.checker.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
@@ -29,14 +30,15 @@ NONDETERMINISM_HINT = (
 
 
 class Replica:
-    """A model with the system from which it was built, if there is one."""
+    """A model with the builder that made it, if there is one."""
 
-    def __init__(self, model: Model, system: System | None = None) -> None:
-        self.model, self.system = model, system
-        self.observations = Observations(model, system)
-        self.compiler = system.compilers[0] if isinstance(system, NetworkSystem) else None
+    def __init__(self, model: Model, builder: ModelBuilder | None = None) -> None:
+        self.model = model
+        self.system = system = None if builder is None else builder.system
+        self.observations = Observations(model, builder)
+        self.compiler = builder.compiler if isinstance(builder, NetworkBuilder) else None
+        self.lowering = builder.lowering if isinstance(builder, NetworkBuilder) else None
         self.network = None if self.compiler is None else self.compiler.net
-        self.lowering = None if system is None else system.lowering
         modules = (system and system.sources()) or ()
         with self.imports():
             self.codec = (
@@ -48,7 +50,10 @@ class Replica:
     @classmethod
     def build(cls, factory: ModelFactory) -> Replica:
         built = factory()
-        return cls(built) if isinstance(built, Model) else cls(explored_model(built), built)
+        if isinstance(built, Model):
+            return cls(built)
+        builder = built.builder()
+        return cls(builder.with_model(as_explored), builder)
 
     def imports(self) -> AbstractContextManager[object]:
         """Return the context in which the model's code can run."""
@@ -68,21 +73,20 @@ class Replica:
         )
 
 
-def explored_model(system: System) -> Model:
+def as_explored(model: Model) -> Model:
     """Return the model as the engines explore it: that of a scenario has vacuity checks."""
-    return system.with_model(
-        lambda model: vacuity.with_premises(model) if model.declares_quiescence else model
-    )
+    return vacuity.with_premises(model) if model.declares_quiescence else model
 
 
-def shipped_factory(system: System) -> ModelFactory:
-    """Return a picklable function that loads `system` on an executor."""
+def shipped_factory(builder: ModelBuilder) -> ModelFactory:
+    """Return a picklable function that loads the builder's current system on an executor."""
+    system = builder.system
     load = ship_system(system).load
     pickle.dumps(load)  # Spark would wrap a ShippingError in a traceback
     if not isinstance(system, NetworkSystem):
         return load
     factory = partial(load_in_order, load, declaration_order(system.network), system.network.links)
-    libraries = system.library_hashes()
+    libraries = builder.library_hashes()
     return partial(load_with_libraries, factory, libraries) if libraries else factory
 
 
@@ -129,5 +133,4 @@ def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], li
         return system
     with system.imports():
         reordered = system.assuming(**changes)
-    reordered.branching(system.branching())
-    return reordered
+    return reordered.with_branch_limits(system.branch_limits)

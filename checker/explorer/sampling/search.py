@@ -19,7 +19,7 @@ from roamcheck.checker.result import Discovery, Result
 from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.storage.files import require_writable_folder
 from roamcheck.checker.storage.manifests import read_manifest, write_manifest
-from roamcheck.checker.system import System
+from roamcheck.checker.system import ModelBuilder, System
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Violated, path_of
@@ -39,14 +39,15 @@ def search_system(
 ) -> Result:
     """Sample executions of the system. After Ctrl-C, the result holds what was found so far."""
     options.validate()
+    builder = system.builder()
     if system.why_not_applicable() is not None:
-        return make_result(system, options.strategy, None, {}, Stats(sampling=options))
+        return make_result(builder, options.strategy, None, {}, Stats(sampling=options))
     if options.database is not None:
         prepare_database(options.database)
-    result = system.with_model(partial(search_model, system, options, progress, monotonic()))
+    result = builder.with_model(partial(search_model, builder, options, progress, monotonic()))
     if result.stats.interrupted or not result.traces or not options.compare:
         return result
-    lengths = system.with_model(partial(shortest_lengths, result.traces, options.compare))
+    lengths = builder.with_model(partial(shortest_lengths, result.traces, options.compare))
     properties = dict(result.properties)
     for name, prop in result.properties.items():
         if name in lengths and prop.discovery and prop.trace:
@@ -58,7 +59,7 @@ def search_system(
 
 
 def search_model(
-    system: System,
+    builder: ModelBuilder,
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None,
     start_time: float,
@@ -66,7 +67,7 @@ def search_model(
 ) -> Result:
     sampler = Sampler(
         model,
-        measures=system.measures(),
+        measures=builder.measures(),
         examples=options.examples,
         max_steps=options.max_steps,
         seconds=options.seconds,
@@ -74,7 +75,9 @@ def search_model(
     )
     sampler.start_time = start_time  # the time limit includes attempts before a rebuild
     interrupted = run_strategy(
-        sampler, options, options.database and options.database / safe_stem(system.database_name)
+        sampler,
+        options,
+        options.database and options.database / safe_stem(builder.system.trace_files.database_name),
     )
     options = options if sampler.measures else replace(options, targets=False)
     seconds, verdicts = sampler.elapsed, {}
@@ -94,7 +97,7 @@ def search_model(
         examples=sampler.run_count,
         sampling=options,
     )
-    result = make_result(system, options.strategy, model, {**undecided, **verdicts}, stats)
+    result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
     discoveries = {
         name: replace(result[name], discovery=Discovery(hit.example, hit.counterexample.length))
         for name, hit in sampler.counterexamples.items()

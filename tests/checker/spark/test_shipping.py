@@ -238,11 +238,11 @@ def test_system_keeps_its_settings_and_digest():
     write_model(*CASES["relative"])
     network = roamcheck.load("proto.net", params={"events": 2}, world="ideal", losses=1)
     network = network.select(["not_seven"])
-    network.branching({"any": 3})
-    for system in (network, roamcheck.load("figure-1b", protocol="phoenix").with_coverage()):
+    network = network.with_branch_limits({"any": 3})
+    for system in (network, roamcheck.load("figure-1b", protocol="phoenix")):
         copy = pickle.loads(pickle.dumps(ship_system(system))).load()
         assert (copy.describe(), copy.digest()) == (system.describe(), system.digest())
-        assert (copy.selected, copy.branching()) == (system.selected, system.branching())
+        assert (copy.selected, copy.branch_limits) == (system.selected, system.branch_limits)
 
 
 def test_broken_model_is_reported_on_the_driver():

@@ -113,7 +113,7 @@ def test_trace_keeps_its_times_when_exploring_refines_the_tick():
     assert trace.length == 2
     address = Execution(explorer.counterexamples["idle"].steps * 3)
     assert explorer.respond(explorer.trace, address, "idle").time == 6
-    session = Session(result.system, trace, 2)
+    session = Session(explorer.builder.system, trace, 2)
     assert session.execute("e") == "tick(0.5)"
     assert session.prompt == "[5/5, t = 2 s] "
 

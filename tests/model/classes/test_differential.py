@@ -145,7 +145,7 @@ def compare(seed, engine):
     trace = run(avoids_goal)[avoids_goal].trace
     assert trace is not None, source
     assert trace.length == depths[goal], source
-    merger = result.system.lowerings[0].merger
+    merger = result.model.initial_states[0][0].node.merger
     return len(merger.by_state) > len(merger.by_digest)
 
 

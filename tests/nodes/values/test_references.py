@@ -86,7 +86,9 @@ def test_digest_ignores_hash_seed_and_module_name(tmp_path):
         environment = os.environ | {"PYTHONHASHSEED": str(seed)}
         digests += [
             subprocess.check_output([sys.executable, path], env=environment, text=True).strip(),
-            roamcheck.load(path).with_model(lambda model: model.initial_states[0][0].node.digest),
+            roamcheck.load(path)
+            .builder()
+            .with_model(lambda model: model.initial_states[0][0].node.digest),
         ]
     assert len(set(digests)) == 1
 

@@ -20,7 +20,7 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.distributed import cycles, engine
 from roamcheck.checker.engines.distributed.jobs import Cluster
-from roamcheck.checker.engines.distributed.replica import explored_model
+from roamcheck.checker.engines.distributed.replica import as_explored
 from roamcheck.checker.spark.session import GATEWAY_VARIABLES, spark_session
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import Model
@@ -38,7 +38,9 @@ def factory_for(
     name: str, protocol: str = "mft-pubsub", readings: str | None = None
 ) -> Callable[[], Model]:
     # Load on each call: a system that has compiled its model cannot be sent to an executor.
-    return lambda: explored_model(load(name, protocol=protocol, readings=readings, world="ideal"))
+    return lambda: load(name, protocol=protocol, readings=readings, world="ideal").with_model(
+        as_explored
+    )
 
 
 def comparable(result: Exploration) -> tuple[Any, ...]:

@@ -53,8 +53,8 @@ def test_built_in_steps_commute_with_every_generator(seed):
                 expected = {identity(generator.state(after)) for after in states}
                 assert expected == {*map(identity, successors(generator.state(state)))}
 
-    system = NetworkSystem(random_network(seed)).for_exhaustive_search()
-    system.with_symmetry(None).with_layout(walk)
+    system = NetworkSystem(random_network(seed), merges_dicts=True, symmetry_obstacle=None)
+    system.builder().with_layout(walk)
 
 
 @pytest.mark.parametrize("plant", PLANTS)

@@ -264,7 +264,9 @@ def test_checkpoint_from_another_release_is_archived(
 ) -> None:
     def inputs() -> dict[str, Any]:
         system = load("figure-1a", world="ideal")
-        return system.with_model(lambda model: dispatch.checkpoint_inputs(system, model, False, 64))
+        return system.with_model(
+            lambda model: dispatch.checkpoint_inputs(system.builder(), model, False, 64)
+        )
 
     now = inputs()
     monkeypatch.setattr(dispatch, "version", lambda: "0.1.0, sources 0123")

@@ -1,0 +1,206 @@
+"""Compile a network, and compile it again whenever a search learns that the model was too simple.
+
+A network is first compiled optimistically: each step has one outcome, no node opens a link, the
+declared symmetry is real, and no handler raises. Most models never refute these guesses, and so
+get few steps and small states. `NetworkBuilder.with_layout` is the one loop that restarts a search
+for the others, and `learn` lists the reasons.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
+from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
+from roamcheck.checker.verdicts.verdict import Exploration
+from roamcheck.model.compiler.execution import DiallingDetected
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.effects import BranchLimitExceeded
+from roamcheck.model.interface import Model
+from roamcheck.model.network import Network
+from roamcheck.nodes.errors import (
+    HandlerError,
+    ModelError,
+    RebuildModel,
+    RoamcheckError,
+    UsageError,
+)
+
+from .libraries import library_hashes
+from .network_model import compile_model
+from .network_warnings import network_warnings
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
+
+
+@dataclass(frozen=True, repr=False)
+class BuildableNetwork(System):
+    """The part of a `NetworkSystem` that decides which model is built from it."""
+
+    network: Network
+    # Whether states that differ only in dict order are merged; see `model/classes/merging.py`.
+    merges_dicts: bool = field(default=False, kw_only=True)
+    # Steps that raise at these places are pruned.
+    excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
+    # Why `Network.symmetric` is not used; None if it is.
+    symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
+
+    def builder(self) -> NetworkBuilder:
+        return NetworkBuilder(self)
+
+
+class NetworkBuilder(ModelBuilder):
+    system: BuildableNetwork
+
+    def __init__(self, system: BuildableNetwork) -> None:
+        self.system = system
+        self.compiler: NetworkCompiler | None = None  # of the latest model
+        self.lowering: Lowering | None = None  # its class nodes, if it has any
+        self.model: Model | None = None  # only while `with_layout` runs
+        self.reactions: dict[Any, Any] = {}  # of frozen nodes, so that a rebuild repeats no call
+
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        with self.system.imports():
+            if self.lowering is not None:  # the caller may have changed globals since the last use
+                self.lowering.nodes.guards.rebase()
+            try:
+                while True:
+                    try:
+                        result = use(*self.build())
+                        self.verify()
+                        return result
+                    except RebuildModel as reason:
+                        self.learn(reason)
+            except (RoamcheckError, MemoryError):
+                raise
+            except (Exception, SystemExit) as error:  # in a property or a move
+                raise ModelError(format_error(error)) from error
+            finally:
+                self.discard_model()
+                self.reactions = {}
+
+    def learn(self, reason: RebuildModel) -> None:
+        """Replace the system by one whose model will not raise `reason` again."""
+        system = self.system
+        match reason:
+            case BranchLimitExceeded(args=(int(needed), str(key))):
+                # Doubling keeps the number of restarts logarithmic in the final limit.
+                limit = max(needed, 2 * system.branch_limits.get(key, 1))
+                self.system = system.with_branch_limits({key: limit})
+                if self.model and self.compiler and self.compiler.only_adds_steps(key):
+                    return  # the states stay valid, so the engines keep their tables
+            case DiallingDetected():
+                self.system = system.with_branch_limits({RELINKS: 1})
+            case SymmetryUnavailable():
+                self.system = replace(system, symmetry_obstacle=str(reason))
+            case ExcludeFailure(error=error):
+                places = (*system.excluded_failures, str(place_of(error)))
+                self.system = replace(system, excluded_failures=places)
+            case _:
+                raise reason
+        self.discard_model()
+
+    def build(self) -> tuple[Model, NetworkCompiler]:
+        """Return the model of the current system, compiling no more than has changed."""
+        system = self.system
+        if self.model is None or self.compiler is None:
+            self.compiler = self.new_compiler()
+            model = compile_model(self.compiler, system.name, system.excluded_failures)
+            model = restricted(model, system.selected)
+            self.model = replace(model, hints=replace(model.hints, learned={}))
+        elif self.compiler.branch_limits != system.branch_limits:
+            self.model = self.compiler.with_more_steps(self.model, system.branch_limits)
+        return self.model, self.compiler
+
+    def discard_model(self) -> None:
+        """Free the engines' tables, since the model itself may live on in a result."""
+        if self.model is not None and self.model.hints.learned is not None:
+            self.model.hints.learned.clear()
+        if self.compiler is not None:
+            self.compiler.effect_cache.clear()
+        self.model = None
+
+    def new_compiler(self) -> NetworkCompiler:
+        """Return a compiler for the current system. It reuses earlier handler calls."""
+        system = self.system
+        limits = system.branch_limits
+        has_dialling = RELINKS in limits
+        if not system.network.blueprints():
+            compiler = self.make_compiler(system.network, limits, has_dialling)
+            compiler.reactions = self.reactions
+            return compiler
+        from roamcheck.model.classes.lowering import ClassNodes, Lowering  # slow to import
+
+        if self.lowering is None:
+            nodes = ClassNodes(system.network, system.merges_dicts)
+        else:
+            nodes = self.lowering.nodes
+        self.lowering = Lowering(nodes, limits, system.excluded_failures)
+        return self.make_compiler(self.lowering.network, limits, has_dialling, self.lowering.views)
+
+    def make_compiler(self, *arguments: Any) -> NetworkCompiler:
+        if not self.uses_symmetry:
+            return NetworkCompiler(*arguments)
+        from roamcheck.checker.engines.symmetry.reduction import symmetric_compiler
+
+        return symmetric_compiler(self.lowering, self.system.selected, *arguments)
+
+    def verify(self) -> None:
+        if self.lowering is not None:
+            self.lowering.verify()
+
+    def merge_dict_orders(self, merges: bool) -> None:
+        if self.system.network.blueprints():
+            # A system that came with a trace has the limits and exclusions of another search.
+            self.system = replace(
+                self.system, merges_dicts=merges, excluded_failures=(), branch_limits={}
+            )
+
+    def allow_symmetry(self, obstacle: str | None) -> None:
+        self.system = replace(self.system, symmetry_obstacle=obstacle)
+
+    @property
+    def uses_symmetry(self) -> bool:
+        return bool(self.system.network.symmetric) and not self.system.symmetry_obstacle
+
+    def symmetric_model(self, model: Model) -> Model | None:
+        if not self.uses_symmetry or self.compiler is None:
+            return None
+        from roamcheck.checker.engines.symmetry.reduction import symmetric_model
+
+        return symmetric_model(model, self.compiler)
+
+    def can_exclude(self, error: BaseException) -> bool:
+        return place_of(error) not in (None, *self.system.excluded_failures)
+
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        yield from self.system.symmetry_notes()
+        yield from network_warnings(model, exploration, self.compiler, self.lowering)
+
+    def library_hashes(self) -> dict[str, str]:
+        if self.lowering is None:
+            return {}
+        return library_hashes(self.lowering.nodes.findings.packages)
+
+
+def place_of(error: BaseException) -> str | None:
+    """Return where a class node's handler raised. Other failures cannot be told apart."""
+    return getattr(error, "place", None) if isinstance(error, HandlerError) else None
+
+
+def restricted(model: Model, selected: Sequence[str]) -> Model:
+    """Return the model with the selected properties only; with all if none is selected."""
+    known = [prop.name for prop in model.properties]
+    for name in selected:
+        if name not in (*known, NO_EXCEPTION):
+            choices = ", ".join(known or [NO_EXCEPTION])
+            raise UsageError(f"unknown property {name!r}; choose from {choices}")
+    kept = (prop for prop in model.properties if prop.name in (selected or known))
+    return replace(model, properties=tuple(kept))

@@ -1,6 +1,7 @@
-"""The explicit-state model checker: search engines, verdicts, traces and their files.
+"""The explicit-state model checker.
 
-`loader.load` turns a target into a `System`. `check.check_system` explores it breadth first with
-one of the `engines`, replays each counterexample, and returns a `Result`. Code that is specific to
-the published protocols is in `pubsub`. Nothing here prints; `app` does that.
+`loading.loader.load` turns a target into a `System`. `check.check_system` explores it breadth first
+with one of the `engines`, replays each counterexample, and returns a `Result`. `explorer` searches
+with Hypothesis and Z3 instead, and `sweeps` runs many checks on Spark. `pubsub` and `proofs` are
+specific to the published protocols. Nothing here prints; `app` does that.
 """

@@ -143,7 +143,8 @@ class PropertyResult:
     def caption(self) -> str:
         """Return a title for the trace, such as "a shortest counterexample, 5 steps"."""
         assert self.trace is not None
-        noun, length = "witness" if self.ok else "counterexample", self.trace.length
+        noun = "witness" if self.ok else "counterexample"
+        length = self.trace.length
         return f"a {'shortest ' * self.shortest}{noun}, {length} step{'s' * (length != 1)}"
 
     def to_json(self, path: Path | None = None) -> dict[str, Any]:
@@ -312,7 +313,8 @@ class Result:
         return None if self[name].ok else self.explain(name, "and was expected to hold")
 
     def why_not_violated(self, name: str, within: int | None) -> str | None:
-        prop, bound = self[name], "" if within is None else f" within {within} steps"
+        prop = self[name]
+        bound = "" if within is None else f" within {within} steps"
         if not prop.failed:
             return self.explain(name, f"and was expected to be violated{bound}")
         if within is None or prop.trace is None or prop.trace.length <= within:

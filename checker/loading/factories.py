@@ -69,6 +69,7 @@ def find_factory(module: ModuleType, file: str, requested: str, params: Collecti
             f"{file} has no network: write a function that returns a roamcheck.Network, or name"
             f" it: {file}:NAME"
         )
+    # Each filter is a preference: it is dropped if no candidate passes it.
     ready = [name for name in candidates if not missing_params(members[name], params)]
     public = [name for name in ready if not name.startswith("_")] or ready or candidates[:1]
     stem = module.__name__.rpartition(".")[2]
@@ -90,6 +91,7 @@ def function_of(value: object) -> FunctionType | None:
 
 
 def is_candidate(value: object, module: ModuleType) -> bool:
+    """Return whether a member of `module` is a network, or its own function that builds one."""
     function = function_of(value)
     if function is None:
         return isinstance(value, Network)
@@ -99,6 +101,7 @@ def is_candidate(value: object, module: ModuleType) -> bool:
 
 
 def is_direct(value: object) -> bool:
+    """Return whether a candidate is a network or calls `Network` itself, not through a helper."""
     function = function_of(value)
     return function is None or (
         not isinstance(value, partial) and "Network" in function.__code__.co_names
@@ -174,7 +177,8 @@ def convert(name: str, factory: Any, key: str, value: object) -> object:
 
 def expected_types(parameter: Parameter) -> set[str]:
     """Return the names of the types that a parameter's annotation and default indicate."""
-    annotation, names = parameter.annotation, set[str]()
+    annotation = parameter.annotation
+    names: set[str] = set()
     if annotation is not parameter.empty:
         text = annotation.__name__ if isinstance(annotation, type) else str(annotation)
         names.update(re.findall(r"\w+", text))

@@ -33,7 +33,8 @@ class Project:
     """A model file, the folders from which it imports, and the modules loaded from them."""
 
     def __init__(self, path: Path, module_name: str, roots: Sequence[Path]) -> None:
-        self.path, self.module_name = path, module_name
+        self.path = path
+        self.module_name = module_name
         self.origin = str(path)  # identifies the model in traces, even if `path` is a copy
         self.roots = list(dict.fromkeys(map(str, roots)))
         self.fallback_roots = [os.getcwd()]  # searched after the installed packages
@@ -50,11 +51,13 @@ class Project:
         path = Path(file).resolve()
         # A relative import shows that the folder is a package even without an __init__.py.
         depth = max((getattr(node, "level", 0) for node in import_statements(path)), default=0)
-        root, packages = path.parent, list[str]()
+        root = path.parent
+        packages: list[str] = []
         while root.name and "." not in root.name:
             if len(packages) >= depth and not (root / "__init__.py").is_file():
                 break
-            root, packages = root.parent, [root.name, *packages]
+            packages.insert(0, root.name)
+            root = root.parent
         is_package = path.stem == "__init__" and packages
         name = ".".join(packages if is_package else [*packages, path.stem.replace(".", "_")])
         project = cls(path, name, [root])
@@ -71,9 +74,8 @@ class Project:
         if spec is None or not (spec.origin or "").endswith(".py"):
             return None
         path = Path(str(spec.origin)).absolute()
-        return cls(
-            path.resolve(), name, [path.parents[name.count(".") + (path.stem == "__init__")]]
-        )
+        package_depth = name.count(".") + (path.stem == "__init__")
+        return cls(path.resolve(), name, [path.parents[package_depth]])
 
     @contextmanager
     def imports(self) -> Iterator[None]:
@@ -85,14 +87,17 @@ class Project:
         saved = {n: m for n, m in sys.modules.items() if n in self.modules or top_level(n) in tops}
         for name in saved:
             del sys.modules[name]
-        before, path, no_bytecode = set(sys.modules), sys.path[:], sys.dont_write_bytecode
+        before = set(sys.modules)
+        saved_path = sys.path[:]
+        saved_bytecode_setting = sys.dont_write_bytecode
         sys.modules.update(self.modules)
-        sys.path[:] = [*self.roots, *path, *self.fallback_roots]
+        sys.path[:] = [*self.roots, *saved_path, *self.fallback_roots]
         if self.path.stem in sys.stdlib_module_names:  # a queue.py must not break the checker
             sys.path.insert(0, STANDARD_LIBRARY)
         initial_path = sys.path[:]
         # Cached bytecode misses an edit that keeps the file's size within the same second.
-        sys.dont_write_bytecode = self.is_active = True
+        sys.dont_write_bytecode = True
+        self.is_active = True
         try:
             yield
         finally:
@@ -103,8 +108,11 @@ class Project:
             for name in self.modules:
                 sys.modules.pop(name, None)
             sys.modules.update(saved)
+            # The model may have extended `sys.path`, and needs those folders next time too.
             self.roots[:0] = [entry for entry in sys.path if entry not in initial_path]
-            sys.path[:], sys.dont_write_bytecode, self.is_active = path, no_bytecode, False
+            sys.path[:] = saved_path
+            sys.dont_write_bytecode = saved_bytecode_setting
+            self.is_active = False
 
     def owns(self, name: str, module: ModuleType) -> bool:
         """Return whether a module is the user's Python code, and not an installed library."""
@@ -167,7 +175,9 @@ class Project:
         search_path = [*self.roots, *sys.path, *self.fallback_roots]
         is_standard = self.module_name in sys.stdlib_module_names
         first = f"{self.module_name}_" if is_standard else self.module_name
-        files, queue, visited = {first: self.path}, [first], {first}
+        files = {first: self.path}
+        queue = [first]
+        visited = {first}
         for importer in queue:  # the queue grows during the loop
             for name in imported_names(importer, files[importer]):
                 top = top_level(name)

@@ -46,7 +46,7 @@ class CallTimeout(BaseException):
 
 
 @dataclass(eq=False)
-class Watch:
+class WatchedBlock:
     """One active `watch_user_code` block."""
 
     thread: int
@@ -59,8 +59,9 @@ class Watchdog:
     """The sampling thread, which runs only while there is a watch."""
 
     def __init__(self) -> None:
-        self.watches: list[Watch] = []
-        self.lock, self.is_running = threading.Lock(), False
+        self.watches: list[WatchedBlock] = []
+        self.lock = threading.Lock()
+        self.is_running = False
 
     def start(self) -> None:
         with self.lock:
@@ -69,7 +70,8 @@ class Watchdog:
                 self.is_running = True
 
     def restart_after_fork(self) -> None:
-        self.lock, self.is_running = threading.Lock(), False
+        self.lock = threading.Lock()
+        self.is_running = False
         self.start()
 
     def run(self) -> None:
@@ -91,7 +93,7 @@ if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
 @contextmanager
 def watch_user_code() -> Iterator[None]:
     """Raise ModelError if one call of user code within the block exceeds the timeout."""
-    watch = Watch(threading.get_ident(), configured_timeout())
+    watch = WatchedBlock(threading.get_ident(), configured_timeout())
     if not watch.timeout:
         yield
         return
@@ -117,7 +119,7 @@ def configured_timeout() -> float:
     raise UsageError(f"{TIMEOUT_VARIABLE} must be a number of seconds (0: no limit), got {text!r}")
 
 
-def sample(watches: list[Watch], previous: dict[FrameType, float]) -> dict[FrameType, float]:
+def sample(watches: list[WatchedBlock], previous: dict[FrameType, float]) -> dict[FrameType, float]:
     """Return the age in seconds of each running user call, and interrupt those that are overdue."""
     ages = {}
     for thread, frames in user_calls().items():
@@ -149,8 +151,9 @@ def user_calls() -> dict[int, list[FrameType]]:
 
 
 def user_frames(top: FrameType) -> list[FrameType]:
-    """Return the frames of user code that `spec/` or `model/` has called, outermost first."""
-    frames, is_in_model = list[FrameType](), False
+    """Return the frames of user code that the model has called, outermost first."""
+    frames: list[FrameType] = []
+    is_in_model = False
     for frame, _ in reversed([*walk_stack(top)]):
         module = str(frame.f_globals.get("__name__"))
         package = module.partition(".")[0]

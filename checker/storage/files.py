@@ -35,7 +35,8 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
 
     A byte-order mark is removed, and all line endings become LF.
     """
-    where, path = printable(name), Path(name)
+    where = printable(name)
+    path = Path(name)
     try:
         if path.is_dir():
             raise FileError(f"{where}: is a folder; expected a file")
@@ -106,6 +107,6 @@ def write_text(path: Path, text: str) -> None:
 
 
 def _umask() -> int:
-    current = os.umask(0)
+    current = os.umask(0)  # it can be read only by setting it
     os.umask(current)
     return current

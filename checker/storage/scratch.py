@@ -14,7 +14,9 @@ try:
 except ImportError:  # Windows
     fcntl = None  # type: ignore[assignment]
 
-LOCKED_PREFIX, UNLOCKED_PREFIX = "roamcheck-scratch-", "roamcheck-new-"
+# A folder gets its final name only once it is locked, so it is never taken for a leftover.
+LOCKED_PREFIX = "roamcheck-scratch-"
+UNLOCKED_PREFIX = "roamcheck-new-"
 
 
 @contextmanager

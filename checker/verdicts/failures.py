@@ -28,7 +28,8 @@ def original(error: BaseException) -> BaseException:
 
 def summarize(error: BaseException) -> str:
     """Return the exception's type and message on one line."""
-    name, message = type(original(error)).__name__, " ".join(str(original(error)).split())
+    name = type(original(error)).__name__
+    message = " ".join(str(original(error)).split())
     return f"{name}: {message}" if message else name
 
 

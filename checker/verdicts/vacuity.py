@@ -49,7 +49,8 @@ def explore_with_vacuity(
     explore: Callable[..., Exploration], model: Model, **options: Any
 ) -> Exploration:
     """Run `explore`; mark vacuous properties, and make those never evaluated unknown."""
-    premises, exploration = premises_of(model), explore(with_premises(model), **options)
+    premises = premises_of(model)
+    exploration = explore(with_premises(model), **options)
     # A complete search of a model with a built-in bound returns HoldsWithin.
     holding = (Holds, HoldsWithin) if exploration.complete else (Holds,)
     met = {
@@ -71,13 +72,10 @@ def explore_with_vacuity(
             return reported
         if not was_evaluated[prop.kind]:
             return Unknown(UNCHECKED_REASONS[prop.kind])
-        return (
-            Holds(prop.vacuity_note)
-            if isinstance(reported, Holds)
-            and prop.name in premises
-            and premises[prop.name].name not in met
-            else reported
-        )
+        is_vacuous = prop.name in premises and premises[prop.name].name not in met
+        if is_vacuous and isinstance(reported, Holds):
+            return Holds(prop.vacuity_note)
+        return reported
 
     verdicts: Mapping[str, Verdict] = {prop.name: verdict(prop) for prop in model.properties}
     return replace(

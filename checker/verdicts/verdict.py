@@ -94,7 +94,9 @@ class Unreachable:
 
 
 Verdict = Holds | HoldsWithin | Violated | Unknown | NotApplicable | Reachable | Unreachable
-Shown, Never = Reachable, Unreachable  # former names, which the pytest fixture exposed
+# Former names, which the pytest fixture exposed.
+Shown = Reachable
+Never = Unreachable
 # A result appends the names of the bounds to these two.
 NO_FAIR_EXECUTION = Unknown("every fair execution leaves the bounds")
 NO_INITIAL_STATE = Unknown("no initial state is inside the bounds")

@@ -1,9 +1,13 @@
 """Breadth-first search with memoized transitions, Numba kernels and hash compaction.
 
-The model's pure functions run once per distinct input. Their results go into `tables.py`, from
-which `kernels/` computes successors for a whole batch of states. The visited set stores only
-fingerprints; other states are rebuilt from their BFS parents when needed. `engine.py` is the entry
-point and `search.py` the main loop.
+A step reads only a few slots, and the same few values recur in many states. So the model's pure
+functions run once per distinct input. Their results go into `tables/`, from which `kernels/`
+computes successors for a whole batch of states. The visited set stores only fingerprints; other
+states are rebuilt from their BFS parents when needed.
+
+`engine.py` is the entry point. The search is three classes, each extending the one before:
+`StateGraph` holds what has been found, `BatchExpander` computes successors, and `CompiledSearch`
+is the main loop.
 
 Terms used in this package:
 
@@ -12,7 +16,8 @@ Terms used in this package:
 * reaction: the memoized effect of a case on one combination of inputs.
 * candidate: an enabled step of a row, with its successor's fingerprint.
 * check: a memoized predicate. A bundle combines checks that read the same slots.
-* node: a node of the lookup trie (`lookup.py`), not of the modelled network.
+* node: a node of the lookup trie (`tables/lookup.py`), not of the modelled network.
+* range: consecutive rows of a batch, which one task processes on one thread.
 * busy: a slot with pending work. A state without busy slots is quiescent.
 * commit: deduplicate a batch's candidates, then store and check the new states.
 """

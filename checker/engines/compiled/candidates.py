@@ -28,47 +28,56 @@ class Candidates:
         per_row: int = INITIAL_CANDIDATES_PER_ROW,
         per_range: int = 0,
     ) -> None:
-        self.rows, self.per_row, self.per_range = rows, per_row, per_range
-        self.fingerprints, self.step, self.reaction = (
-            np.empty((capacity, width), np.uint64),
-            np.empty(capacity, np.uint16),
-            np.empty(capacity, np.int32),
-        )
+        self.rows = rows
+        self.per_row = per_row
+        self.per_range = per_range
+        # By candidate:
+        self.fingerprints = np.empty((capacity, width), np.uint64)
+        self.step = np.empty(capacity, np.uint16)
+        self.reaction = np.empty(capacity, np.int32)
+        self.position = np.empty(capacity, np.uint32)  # in its shard of the visited set
         # `target` is each successor's state id. If `is_provisional`, the ids of new states must be
         # translated through `final_ids`.
-        self.target, self.final_ids, self.position, self.new, self.origin = (
-            np.empty(capacity, np.uint32) for _ in range(5)
-        )
+        self.target = np.empty(capacity, np.uint32)
+        self.final_ids = np.empty(capacity, np.uint32)
         self.is_provisional = False
-        self.start, self.size = np.empty(rows, np.uint32), np.zeros(rows, np.uint16)
-        self.enabled_flags = np.zeros(rows, np.uint8)  # the union of each row's step flags
+        # By new state:
+        self.new = np.empty(capacity, np.uint32)  # the candidate that discovered it
+        self.origin = np.empty(capacity, np.uint32)  # the row of its parent
+        # By row:
+        self.start = np.empty(rows, np.uint32)
+        self.size = np.zeros(rows, np.uint16)
+        self.enabled_flags = np.zeros(rows, np.uint8)  # the union of its steps' flags
         # The rows in which a guard pruned each step; the rows and indices of the candidates that
         # leave the state constraint.
         self.pruned: dict[int, Integers] = {}
         self.outside: list[tuple[Integers, Integers]] = []
 
+    @classmethod
+    def small(cls, width: int) -> Candidates:
+        """Return a first buffer, which `with_capacity` replaces when batches outgrow it."""
+        return cls(rows=1 << 9, capacity=1 << 12, width=width)
+
     def with_capacity(self, rows: int, ranges: int, per_row: int, per_range: int) -> Candidates:
         """Return this buffer if it is large enough, otherwise a new, empty one."""
-        per_row, rows, allocated = (
-            max(per_row, self.per_row),
-            max(rows, self.rows),
-            len(self.final_ids),
-        )
-        if rows > self.rows or per_row * rows + ranges * per_range > allocated:
+        per_row = max(per_row, self.per_row)
+        rows = max(rows, self.rows)
+        needed = per_row * rows + ranges * per_range
+        allocated = len(self.final_ids)
+        if rows > self.rows or needed > allocated:
             return Candidates(
-                rows,
-                max(per_row * rows + ranges * per_range, allocated),
-                self.fingerprints.shape[1],
-                per_row,
-                per_range,
+                rows=rows,
+                capacity=max(needed, allocated),
+                width=self.fingerprints.shape[1],
+                per_row=per_row,
+                per_range=per_range,
             )
-        self.per_row, self.per_range = per_row, per_range
+        self.per_row = per_row
+        self.per_range = per_range
         return self
 
     def range_offset(self, range_index: int, row: int) -> int:
-        """Return where in this buffer a task writes its successors; `row` is its first parent
-        state.
-        """
+        """Return the index of the first candidate of a range that begins with `row`."""
         return self.per_row * row + self.per_range * range_index
 
     def truncate(self, row: int, step: int) -> None:
@@ -84,14 +93,15 @@ class Candidates:
 
     def count_by_step(self, rows: int, steps: int) -> I64:
         """Return how many successors each step produced from the batch's first `rows` states."""
-        return np.bincount(self.step[self.by_row(rows)[1]].astype(np.int64), minlength=steps)
+        _, indices = self.by_row(rows)
+        return np.bincount(self.step[indices].astype(np.int64), minlength=steps)
 
     def by_row(self, rows: int) -> tuple[I64, I64]:
         """Return the parent and the buffer index of each successor of the first `rows` states."""
         size = self.size[:rows].astype(np.int64)
-        index = np.repeat(
-            self.start[:rows].astype(np.int64) - np.cumsum(size) + size, size
-        ) + np.arange(size.sum())
+        # The buffer has gaps: a row's candidates lie this much later than they would without them.
+        gap = self.start[:rows].astype(np.int64) - (np.cumsum(size) - size)
+        index = np.repeat(gap, size) + np.arange(size.sum())
         return np.repeat(np.arange(rows), size), index
 
 
@@ -99,11 +109,10 @@ class LookupCache:
     """One task's most recent lookups, and the keys that it found missing from the tables."""
 
     def __init__(self, keys: int) -> None:
-        self.misses, self.seen = (
-            np.zeros((MAX_MISSES, 3), np.int64),
-            np.zeros(4 * MAX_MISSES, np.int64),
-        )
-        self.keys, self.results = aligned_zeros((keys,), np.int64), aligned_zeros((keys,), np.int64)
+        self.misses = np.zeros((MAX_MISSES, 3), np.int64)
+        self.seen = np.zeros(4 * MAX_MISSES, np.int64)  # lets the kernel skip repeated misses
+        self.keys = aligned_zeros((keys,), np.int64)
+        self.results = aligned_zeros((keys,), np.int64)
         self.keys.fill(-1)
         self._tables: object = None
 
@@ -128,6 +137,6 @@ class ExpandedBatch:
     candidates: Candidates
     fired: I64  # [step] transition counts
     fired_by_range: I64  # [range, step]
-    failed: tuple[int, int] | None
+    failed: tuple[int, int] | None  # the state and the step that raised
     children: list[Chunk | SpilledChunk]  # the frontier that receives the new states
     starts_level: bool

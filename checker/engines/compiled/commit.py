@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from operator import call
 
 import numpy as np
 
@@ -49,21 +49,18 @@ def build_new_states(
 
     `side_tasks` run on the same worker threads in the meantime.
     """
-    tables, dtype = search.tables, np.promote_types(search.row_type(), batch.rows.dtype)
-    rows, fingerprints = (
-        np.empty((count, batch.rows.shape[1]), dtype),
-        np.empty((count, tables.width), np.uint64),
+    dtype = np.promote_types(search.row_type(), batch.rows.dtype)
+    states = Chunk.empty(
+        count, slots=batch.rows.shape[1], dtype=dtype, width=search.width, first=search.states
     )
-    states = Chunk(rows, fingerprints, np.empty(count, np.uint16), search.states)
-    parents, arrivals, kept = (
-        search.parent.reserve(count),
-        search.arrival.reserve(count),
-        min(count, search.max_states - search.states),
+    new = NewStates(
+        states=states,
+        may_violate=np.empty(count, np.uint8),
+        parents=search.parent.reserve(count),
+        arrivals=search.arrival.reserve(count),
+        kept=min(count, search.max_states - search.states),
     )
-    new, parent_rows = (
-        NewStates(states, np.empty(count, np.uint8), parents, arrivals, kept),
-        batch.rows.astype(dtype, copy=False),
-    )
+    parent_rows = batch.rows.astype(dtype, copy=False)
     checker = SafetyChecker(search, candidates, new)
     results = checker.run_pass(
         predicates.materialise_and_check,
@@ -74,16 +71,16 @@ def build_new_states(
             candidates.origin,
             lo,
             hi,
-            kept,
+            new.kept,
             candidates.fingerprints,
             candidates.step,
             candidates.reaction,
             batch.first,
-            rows,
-            fingerprints,
+            states.rows,
+            states.fingerprints,
             states.busy,
-            parents,
-            arrivals,
+            new.parents,
+            new.arrivals,
             new.may_violate,
         ),
         side_tasks,
@@ -99,14 +96,13 @@ class SafetyChecker:
     """Checks new states by table lookup, evaluating and retrying until no lookup misses."""
 
     def __init__(self, search: BatchExpander, candidates: Candidates, new: NewStates) -> None:
-        checks, self.ranges = search.tables.checks.by_kind, search.split(len(new.states))
-        self.search, self.candidates, self.new, indices = (
-            search,
-            candidates,
-            new,
-            search.index_range(len(new.states)),
-        )
+        self.search = search
+        self.candidates = candidates
+        self.new = new
+        self.ranges = search.split(len(new.states))
+        indices = search.index_range(len(new.states))
         self.todo = [indices[: hi - lo] for lo, hi in self.ranges]  # unchecked states, per range
+        checks = search.tables.checks.by_kind
         quiescent_checks = np.array(
             [*checks[PropertyKind.QUIESCENT], *checks[PropertyKind.RUN]], np.int32
         )
@@ -121,35 +117,35 @@ class SafetyChecker:
 
     def run_pass(
         self,
-        kernel: Callable[..., Any],
-        range_arguments: Callable[[int, int], tuple[Any, ...]],
+        kernel: Callable[..., tuple[int, ...]],
+        range_arguments: Callable[[int, int], tuple[object, ...]],
         side_tasks: Sequence[Callable[[], None]] = (),
-    ) -> list[Any]:
+    ) -> list[tuple[int, ...]]:
         """Run a compiled safety check on each range of unchecked states, and return its results.
 
         Predicates missing from the memo tables are evaluated; their states wait for the next pass.
         """
-        search, arrays = self.search, self.search.tables.arrays(self.search.view)
+        search = self.search
+        arrays = search.tables.arrays(search.view)
         pending = [task_id for task_id, indices in enumerate(self.todo) if len(indices)]
-        retries, caches, resolved = (
-            [np.empty(len(self.todo[task_id]), np.uint32) for task_id in pending],
-            [search.check_caches[task_id] for task_id in pending],
-            set[int](),
-        )
+        retries = [np.empty(len(self.todo[task_id]), np.uint32) for task_id in pending]
+        caches = [search.check_caches[task_id] for task_id in pending]
         for cache in caches:
             cache.bind(arrays)
+        resolved: set[int] = set()  # several ranges may miss the same key
 
-        def resolve_misses(k: int, result: Any) -> None:
-            if k < len(pending) and result[1]:
-                misses = caches[k].take_misses(result[1])
-                for (_, check, key), row in zip(
-                    misses.tolist(), self.new.states.rows[misses[:, 0]].tolist(), strict=True
-                ):
-                    if key not in resolved:
-                        resolved.add(key)
-                        search.tables.checks.memoize(row, check)
+        def resolve_misses(k: int, result: tuple[int, ...]) -> None:
+            is_side_task = k >= len(pending)
+            if is_side_task or not (miss_count := result[1]):
+                return
+            misses = caches[k].take_misses(miss_count)
+            rows = self.new.states.rows[misses[:, 0]].tolist()
+            for (_, check, key), row in zip(misses.tolist(), rows, strict=True):
+                if key not in resolved:
+                    resolved.add(key)
+                    search.tables.checks.memoize(row, check)
 
-        calls = [
+        calls: list[tuple[object, ...]] = [
             (
                 kernel,
                 arrays,
@@ -166,18 +162,19 @@ class SafetyChecker:
             for task_id, indices, cache in zip(pending, retries, caches, strict=True)
         ]
         is_parallel = len(calls) > 1 or len(side_tasks) > 1  # else not worth a second thread
-        results = search.starmap(
-            _call, [*calls, *((task,) for task in side_tasks if is_parallel)], resolve_misses
-        )[: len(pending)]
-        for task in () if is_parallel else side_tasks:
-            task()
+        if is_parallel:
+            calls += [(task,) for task in side_tasks]
+        results = search.starmap(call, calls, resolve_misses)[: len(pending)]
+        if not is_parallel:
+            for task in side_tasks:
+                task()
         for task_id, indices, (unfinished, *_) in zip(pending, retries, results, strict=True):
             self.todo[task_id] = indices[:unfinished]
         return results
 
     def finish(self) -> None:
         """Complete the checks, record violations, and cut `new` after one that ends the search."""
-        states, candidates = self.new.states, self.candidates
+        states = self.new.states
         while any(len(indices) for indices in self.todo):
             self.run_pass(
                 predicates.check_states,
@@ -185,23 +182,27 @@ class SafetyChecker:
                     states.rows,
                     states.busy,
                     self.new.may_violate,
-                    candidates.new,
-                    candidates.reaction,
+                    self.candidates.new,
+                    self.candidates.reaction,
                     lo,
                 ),
             )
-        if (last := self._record_violations(self._check_lazy_predicates())) is not None:
-            self.new.kept, self.new.stops_at_violation = last + 1, True
+        last = self._record_violations(self._check_lazy_predicates())
+        if last is not None:
+            self.new.kept = last + 1
+            self.new.stops_at_violation = True
 
     def _check_lazy_predicates(self) -> dict[int, tuple[int, int]]:
         """Return each property's first (state, check) that fails a predicate on `net`."""
-        search, violations = self.search, dict[int, tuple[int, int]]()
+        search = self.search
+        violations: dict[int, tuple[int, int]] = {}
         rows = self.new.states.rows[: self.new.kept]
         for check, prop, predicate in search.tables.checks.lazy:
             if search.active[prop]:
                 state = search.tables.batch.first_failing(predicate, rows)
                 if state is not None:
-                    violations[prop] = min(violations.get(prop, (len(rows), 0)), (state, check))
+                    hit = (state, check)
+                    violations[prop] = min(violations.get(prop, hit), hit)
         return violations
 
     def _record_violations(self, lazy_violations: dict[int, tuple[int, int]]) -> int | None:
@@ -210,7 +211,8 @@ class SafetyChecker:
         With `search.first`, stop at the state that decides the outcome and return its index in the
         batch.
         """
-        search, earliest = self.search, {}
+        search = self.search
+        earliest = {}  # by property: the state and the check
         for prop in range(len(search.model.properties)):
             hits = [tuple(table[prop].tolist()) for table in self.violations if table[prop, 0] >= 0]
             if prop in lazy_violations:
@@ -224,7 +226,3 @@ class SafetyChecker:
             if search.first and search.is_outcome_decided():
                 return int(state)
         return None
-
-
-def _call(task: Callable[..., Any], *arguments: Any) -> Any:
-    return task(*arguments)

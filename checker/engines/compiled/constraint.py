@@ -13,15 +13,18 @@ from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES
 
 def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     """Turn steps that leave the state constraint into self-loops, so that they add no state."""
-    candidates, table = search.candidates, search.tables.constraints
+    candidates = search.candidates
+    table = search.tables.constraints
     origin, indices = candidates.by_row(len(batch))
 
     def successors(selected: Integers) -> StateVectors:
-        parents, entries = origin[selected].astype(np.uint32), indices[selected].astype(np.uint32)
+        parents = origin[selected].astype(np.uint32)
+        entries = indices[selected].astype(np.uint32)
         return materialise_candidates(search, batch, parents, entries).rows
 
     reactions = candidates.reaction.take(indices)
     outcomes = table.outcomes.array.take(reactions)
+    # One successor decides an UNDECIDED reaction for good; one that VARIES needs every successor.
     if len(undecided := np.flatnonzero(outcomes == UNDECIDED)):
         distinct, first = np.unique(reactions[undecided], return_index=True)
         table.decide(distinct, successors(undecided[first]))

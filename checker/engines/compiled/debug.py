@@ -20,18 +20,18 @@ def validate_batch(search: BatchExpander, batch: Chunk) -> tuple[int, int, Footp
 
     Returns the first mismatch as (index in the batch, step, error), or None.
     """
-    candidates, tables = search.candidates, search.tables
+    candidates = search.candidates
     for r in range(len(batch)):
-        state = tables.state(batch.rows[r].tolist())
+        state = search.tables.state(batch.rows[r].tolist())
         start = int(candidates.start[r])
         memoized = {
             int(candidates.step[j]): tuple(candidates.fingerprints[j].tolist())
             for j in range(start, start + int(candidates.size[r]))
         }
         for index, step in enumerate(search.model.steps):
-            problem = table_mismatch(search, step, state, memoized.get(index)) or hint_violation(
-                search.model, step, state
-            )
+            problem = table_mismatch(search, step, state, memoized.get(index))
+            if problem is None:
+                problem = hint_violation(search.model, step, state)
             if problem is not None:
                 return r, index, FootprintError(problem)
     return None
@@ -68,7 +68,8 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
     after = fire_or_none(model, step, state)
     if after is None:
         return None
-    key, hints = (step.action, step.arguments), model.hints
+    hints = model.hints
+    key = (step.action, step.arguments)
     if key in hints.dynamic_footprints:
         slot, select_footprint = hints.dynamic_footprints[key]
         footprint = select_footprint(state[slot])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from time import monotonic
 
 import numpy as np
@@ -64,22 +63,29 @@ def explore(
         compile_with_progress(observe)
     safety_model = model if model.declares_quiescence else invariants_only(model)
     reduce = reduce and is_reducible(model)
-    make_search = partial(
-        CompiledSearch,
-        safety_model,
-        max_states,
-        max_depth,
-        first,
-        workers,
-        wide,
-        max_memory=max_memory,
-        checkpoint=checkpoint,
-        debug=debug,
-    )
-    search = make_search(reduce=reduce and debug)
-    search.quiescence = None if model.declares_quiescence else QuiescenceChecker(model)
+
+    def new_search(*, reduce: bool, previous: CompiledSearch | None = None) -> CompiledSearch:
+        search = CompiledSearch(
+            safety_model,
+            max_states=max_states,
+            max_depth=max_depth,
+            first=first,
+            workers=workers,
+            wide=wide,
+            reduce=reduce,
+            max_memory=max_memory,
+            checkpoint=checkpoint,
+            debug=debug,
+            previous=previous,
+        )
+        if not model.declares_quiescence:
+            search.quiescence = QuiescenceChecker(model)
+        return search
+
+    search = new_search(reduce=reduce and debug)
     complete = interrupted = False
-    cycles, stopped = no_cycles(), None
+    cycles = no_cycles()
+    stopped = None
     try:
         # Interrupts wait for the end of a batch, so that the partial result is consistent.
         with gc_disabled(), defer_interrupts(), search.threads.fast_switching():
@@ -87,18 +93,16 @@ def explore(
             with suppress(StopSearch):
                 should_try_reduction = reduce and not debug
                 if should_try_reduction and reduction_threshold and checkpoint is None:
+                    # A model with fewer states is finished here, without reduction.
                     search.initialize(observe)
                     search.run(observe, reduction_threshold)
                     should_try_reduction = bool(search.frontier)
                 if should_try_reduction:
                     trial = CompiledSearch(
-                        safety_model, None, None, False, workers, wide, reduce, previous=search
+                        safety_model, workers=workers, wide=wide, reduce=True, previous=search
                     )
                     if is_reduction_worthwhile(trial):
-                        search = make_search(reduce=True, previous=trial)
-                        search.quiescence = (
-                            None if model.declares_quiescence else QuiescenceChecker(model)
-                        )
+                        search = new_search(reduce=True, previous=trial)
                 run_to_completion(search, observe)
                 is_exhausted = True
             cycles = check_cycles(search, model, is_exhausted)
@@ -110,7 +114,9 @@ def explore(
         stopped = NO_MEMORY
     except KeyboardInterrupt:
         interrupted = True
-    return build_result(search, model, cycles, complete, interrupted, stopped)
+    return build_result(
+        search, model, cycles, complete=complete, interrupted=interrupted, stopped=stopped
+    )
 
 
 def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cycles:
@@ -125,15 +131,15 @@ def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cy
     if quiescence is None:
         return check_termination(search)
     count = search.states if is_exhausted else quiescence.expanded
-    return Cycles(0, 0, check_expanded(search, model, count, is_bounded(search)))
+    liveness = check_expanded(search, model, count, is_constrained=is_bounded(search))
+    return Cycles(unfair=0, waiting=0, liveness=liveness)
 
 
 def is_bounded(search: CompiledSearch) -> bool:
     """Return whether the state constraint has pruned a step or an initial state."""
-    pruned_step = search.quiescence is not None and search.quiescence.bounded
-    return pruned_step or not all(
-        map(search.model.satisfies_constraints, search.model.initial_states)
-    )
+    if search.quiescence is not None and search.quiescence.bounded:
+        return True
+    return not all(map(search.model.satisfies_constraints, search.model.initial_states))
 
 
 def invariants_only(model: Model) -> Model:
@@ -150,72 +156,67 @@ def build_result(
     search: CompiledSearch,
     model: Model,
     cycles: Cycles,
+    *,
     complete: bool,
     interrupted: bool,
     stopped: str | None,
 ) -> Exploration:
     """Return the counts and verdicts of a finished or stopped search."""
     failed = None if search.failed is None else search.failure()
-    quiescence, liveness = search.quiescence, cycles.liveness
-    quiescent = search.quiescent if quiescence is None else quiescence.states
+    quiescence = search.quiescence
+    liveness = cycles.liveness
     counts = Counts(
-        search.states,
-        int(search.fired.sum()),
-        search.deepest_level(),
-        quiescent,
-        cycles.unfair,
-        cycles.waiting,
+        states=search.states,
+        transitions=int(search.fired.sum()),
+        depth=search.deepest_level(),
+        quiescent=search.quiescent if quiescence is None else quiescence.states,
+        unfair_cycles=cycles.unfair,
+        waiting_cycles=cycles.waiting,
     )
     counterexamples = {
         search.model.properties[prop].name: search.counterexample(prop)
         for prop in search.violations
     }
-    counterexamples.update(() if quiescence is None else quiescence.counterexamples(search.path))
+    if quiescence is not None:
+        counterexamples.update(quiescence.counterexamples(search.path))
     not_shortest = liveness.merge_into(counterexamples)
-    if search.reduction is not None and (failed is not None or interrupted):
+    is_reduced = search.reduction is not None
+    if is_reduced and (failed is not None or interrupted):
         not_shortest = frozenset(counterexamples)
-    elif search.reduction is not None:
+    elif is_reduced:
         shortest, unproved = shorten(search, counterexamples)
         not_shortest |= unproved
         if quiescence is not None and search.reexpanded:  # then the order is not breadth first
             not_shortest |= frozenset(quiescence.violations)
         counterexamples.update(shortest)
 
-    unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
-    bound, seconds = (
-        collision_bound(search.states, 128 if search.width > 1 else 64),
-        monotonic() - search.began,
-    )
-    reductions = () if search.reduction is None else ("partial-order",)
-    by_action, verdicts = (
-        count_by_action(model, search.fired.tolist()),
-        decide_verdicts(
-            model,
-            counterexamples,
-            counts,
-            complete,
-            failed,
-            bool(reductions),
-            BASIC_KINDS if quiescence is None else NETWORK_KINDS,
-            liveness.vacuous,
-            liveness.has_fair_execution,
-        ),
+    seconds = monotonic() - search.began
+    verdicts = decide_verdicts(
+        model,
+        counterexamples,
+        counts,
+        complete=complete,
+        failed=failed,
+        reduced=is_reduced,
+        supports=BASIC_KINDS if quiescence is None else NETWORK_KINDS,
+        vacuous=liveness.vacuous,
+        has_fair_execution=liveness.has_fair_execution,
     )
     return Exploration(
-        counts,
-        verdicts,
-        complete,
-        interrupted,
-        seconds,
-        by_action,
-        unfired,
-        failed,
-        stopped,
-        bound,
-        reductions,
-        not_shortest,
-        growth(search),
-        is_bounded(search),
+        counts=counts,
+        verdicts=verdicts,
+        complete=complete,
+        interrupted=interrupted,
+        seconds=seconds,
+        steps_by_action=count_by_action(model, search.fired.tolist()),
+        unfired=tuple(np.flatnonzero(search.fired == 0).tolist()),
+        failed=failed,
+        stopped=stopped,
+        collision_bound=collision_bound(search.states, bits=64 * search.width),
+        reductions=("partial-order",) if is_reduced else (),
+        not_shortest=not_shortest,
+        growth=growth(search),
+        bounded=is_bounded(search),
     )
 
 
@@ -226,12 +227,11 @@ def collision_bound(states: int, bits: int) -> float:
 
 def growth(search: CompiledSearch) -> Growth:
     """Return statistics: distinct values per state variable, and evaluations per step."""
-    tables, model = search.tables, search.model
-    values = {
-        spec.name: len(ids) for spec, ids in zip(model.layout.slots, tables.value_ids, strict=True)
-    }
+    tables = search.tables
+    ids_by_slot = zip(search.model.layout.slots, tables.value_ids, strict=True)
+    times_by_step = zip(search.model.steps, tables.evaluated, strict=True)
     return Growth(
-        values,
-        {str(step): times for step, times in zip(model.steps, tables.evaluated, strict=True)},
-        tables.entry_count,
+        values={spec.name: len(ids) for spec, ids in ids_by_slot},
+        evaluations={str(step): times for step, times in times_by_step},
+        table_entries=tables.entry_count,
     )

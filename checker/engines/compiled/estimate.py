@@ -8,6 +8,8 @@ from math import exp, log
 
 FITTED_LEVELS = 8
 MAX_PROJECTED_LEVELS = 10_000
+MAX_LOG_GROWTH = 50.0  # per level; keeps `exp` from overflowing
+MAX_ESTIMATE = 1e15
 
 
 def estimate_total_states(sizes: Sequence[int]) -> int | None:
@@ -19,23 +21,22 @@ def estimate_total_states(sizes: Sequence[int]) -> int | None:
     if len(recent) <= FITTED_LEVELS or min(recent) <= 0:
         return None
     growth = [log(after / before) for before, after in pairwise(recent)]
-    middle, mean = (FITTED_LEVELS - 1) / 2, sum(growth) / FITTED_LEVELS
-    slope = sum((i - middle) * (g - mean) for i, g in enumerate(growth)) / sum(
-        (i - middle) ** 2 for i in range(FITTED_LEVELS)
-    )
+    middle = (FITTED_LEVELS - 1) / 2
+    mean = sum(growth) / FITTED_LEVELS
+    covariance = sum((i - middle) * (g - mean) for i, g in enumerate(growth))
+    variance = sum((i - middle) ** 2 for i in range(FITTED_LEVELS))
+    slope = covariance / variance
     if slope >= 0:
         return None
-    total, size, rate = (
-        float(sum(sizes)),
-        float(recent[-1]),
-        mean + slope * (FITTED_LEVELS - middle),
-    )
+    total = float(sum(sizes))
+    size = float(recent[-1])
+    rate = mean + slope * (FITTED_LEVELS - middle)  # the line's value at the next level
     for _ in range(MAX_PROJECTED_LEVELS):
-        size *= exp(min(rate, 50.0))
+        size *= exp(min(rate, MAX_LOG_GROWTH))
         rate += slope
         if size < 1:
             break
         total += size
-        if total > 1e15:
+        if total > MAX_ESTIMATE:
             return None
     return int(total)

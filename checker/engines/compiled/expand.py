@@ -1,9 +1,16 @@
-"""Expand batches of states with the kernels, filling the memo tables on each miss."""
+"""Expand batches of states with the kernels, filling the memo tables on each miss.
+
+A kernel can neither call the model nor allocate, so expansion proceeds in passes. The kernel sets
+aside each row whose lookup misses, Python evaluates the missing steps, and the next pass retries
+only those rows. Rows that are left over without any miss mean that the candidate buffer is full;
+it is doubled, and the batch starts again.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from math import ceil
 from pathlib import Path
 
 import numpy as np
@@ -32,6 +39,7 @@ class BatchExpander(StateGraph):
     def __init__(
         self,
         model: Model,
+        *,
         workers: int,
         wide: bool,
         reduce: bool,
@@ -39,19 +47,21 @@ class BatchExpander(StateGraph):
         max_memory: int | None,
         previous: StateGraph | None = None,
     ) -> None:
-        super().__init__(model, workers, wide, reduce, folder, previous)
-        self.max_states, self.first = MAX_STATES, False  # stop conditions
-        # Searches that share their interned values also share the limit on them.
-        shared = (
-            previous.memory
-            if isinstance(previous, BatchExpander) and previous.memory.limit
-            else None
+        super().__init__(
+            model, workers=workers, wide=wide, reduce=reduce, folder=folder, previous=previous
         )
-        self.memory: MemoryManager = shared or MemoryManager(max_memory, workers)
-        self.candidates = Candidates(1 << 9, 1 << 12, self.width)
+        self.max_states = MAX_STATES
+        self.first = False  # whether to stop as soon as the outcome is decided
+        # Searches that share their interned values also share the limit on them.
+        if isinstance(previous, BatchExpander) and previous.memory.limit:
+            self.memory: MemoryManager = previous.memory
+        else:
+            self.memory = MemoryManager(max_memory, workers)
+        self.candidates = Candidates.small(self.width)
         self.fired_by_range = np.zeros((1, len(model.steps)), np.int64)  # for the last batch
         self.view = 0  # the view of the tables that the committing thread uses
-        tasks, mask_words = range(self.threads.max_tasks), self.tables.disabled_steps.width
+        tasks = range(self.threads.max_tasks)
+        mask_words = self.tables.disabled_steps.width
         self.step_caches = [
             LookupCache(kernels.CACHED_KEYS_PER_STEP * len(model.steps)) for _ in tasks
         ]
@@ -61,12 +71,9 @@ class BatchExpander(StateGraph):
         ]
         self._indices = np.arange(MIN_PARALLEL_ROWS, dtype=np.uint32)
         # [task, step] transition counts, padded to whole cache lines
+        cache_lines = ceil(len(model.steps) / kernels.CACHE_LINE_WORDS)
         self.tally = kernels.aligned_zeros(
-            (
-                len(tasks),
-                -(-len(model.steps) // kernels.CACHE_LINE_WORDS) * kernels.CACHE_LINE_WORDS,
-            ),
-            np.int64,
+            (len(tasks), cache_lines * kernels.CACHE_LINE_WORDS), np.int64
         )
         self.check_caches = [LookupCache(len(self.tables.checks.slots.items)) for _ in tasks]
         self.guards = GuardTables(self.tables)
@@ -79,93 +86,18 @@ class BatchExpander(StateGraph):
         If `only_step` is given, state r fires only_step[r] alone. States marked in `full` are
         exempt from partial-order reduction.
         """
-        rows, steps = len(batch.rows), len(self.model.steps)
+        rows = len(batch.rows)
+        steps = len(self.model.steps)
+        is_replay = len(only_step) > 0
         # A full expansion must use the same ranges as `CompiledSearch.edge_writers`.
-        ranges = self.split(rows, MIN_PARALLEL_CHEAP_ROWS) if len(only_step) else self.split(rows)
-        candidates, all_rows = self.reserve_candidates(rows, len(ranges)), self.index_range(rows)
-        todo, ends = (
-            [all_rows[lo:hi] for lo, hi in ranges],
-            [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)],
-        )
-        fired = self.tally[: len(ranges), :steps]
-        fired[:] = 0
+        ranges = self.split(rows, MIN_PARALLEL_CHEAP_ROWS) if is_replay else self.split(rows)
+        candidates = self.reserve_candidates(rows, len(ranges))
+        vectors = self.apply_guards(batch.rows, is_replay=is_replay)
         failures: list[int] = []
-        vectors = self.apply_guards(batch.rows, is_replay=len(only_step) > 0)
-        while any(len(indices) for indices in todo):
-            arrays, stubborn = (
-                self.tables.arrays(),
-                None if self.reduction is None else self.reduction.arrays,
-            )
-            pending = [task for task, indices in enumerate(todo) if len(indices)]
-            retries = [np.empty(len(todo[task]), np.uint32) for task in pending]
-            for task in pending:
-                self.step_caches[task].bind(arrays)
-            resolved: set[int] = set()
-
-            def on_result(
-                k: int,
-                result: tuple[int, int, int, int],
-                pending: list[int] = pending,
-                resolved: set[int] = resolved,
-            ) -> None:
-                if result[2]:
-                    self.resolve_misses(
-                        batch,
-                        self.step_caches[pending[k]].take_misses(result[2]).tolist(),
-                        resolved,
-                    )
-
-            results = self.starmap(
-                kernels.expand,
-                [
-                    (
-                        arrays,
-                        stubborn,
-                        full,
-                        vectors,
-                        batch.fingerprints,
-                        batch.busy,
-                        only_step,
-                        todo[task],
-                        ends[task],
-                        candidates.fingerprints[
-                            : candidates.range_offset(task + 1, ranges[task][1])
-                        ],
-                        candidates.step,
-                        candidates.reaction,
-                        candidates.start,
-                        candidates.size,
-                        candidates.enabled_flags,
-                        fired[task],
-                        self.step_caches[task].misses,
-                        self.step_caches[task].seen,
-                        retry,
-                        self.scratch[task],
-                    )
-                    for task, retry in zip(pending, retries, strict=True)
-                ],
-                on_result if self.reduction is None else None,
-            )
-            had_misses = False
-            for k, (task, retry, (end, unfinished, missed, failed)) in enumerate(
-                zip(pending, retries, results, strict=True)
-            ):
-                if self.reduction is not None:
-                    on_result(k, results[k])
-                todo[task], ends[task], had_misses = (
-                    retry[:unfinished],
-                    end,
-                    had_misses or missed > 0,
-                )
-                failures.extend([failed] if failed >= 0 else [])
-            if not had_misses and any(len(indices) for indices in todo):
-                candidates = self.reserve_candidates(rows, len(ranges), 2 * candidates.per_row)
-                todo, ends = (
-                    [all_rows[lo:hi] for lo, hi in ranges],
-                    [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)],
-                )
-                fired[:] = 0
-        candidates.pruned, candidates.outside = dict(self.pruned), []
+        while not self._fill_candidates(batch, vectors, full, only_step, ranges, failures):
+            candidates = self.reserve_candidates(rows, len(ranges), 2 * candidates.per_row)
+        candidates.pruned = dict(self.pruned)
+        candidates.outside = []
         for step, pruned_rows in self.pruned.items():
             candidates.enabled_flags[pruned_rows] |= self.tables.flags[step]
         if failures:  # count the transitions before the failed step; the search ends there
@@ -173,9 +105,89 @@ class BatchExpander(StateGraph):
             self.failed = (batch.first + row, step)
             candidates.truncate(row, step)
             return candidates.count_by_step(rows, steps)
-        self.fired_by_range = fired.copy()
+        self.fired_by_range = self.tally[: len(ranges), :steps].copy()
         total: I64 = self.fired_by_range.sum(axis=0)
         return total
+
+    def _fill_candidates(
+        self,
+        batch: Chunk,
+        vectors: StateVectors,
+        full: U8,
+        only_step: U16,
+        ranges: list[tuple[int, int]],
+        failures: list[int],
+    ) -> bool:
+        """Run the expansion kernel until no lookup misses; return False if the buffer is too small.
+
+        Transitions are counted in `tally`. A step that raises is added to `failures`, as
+        row * steps + step.
+        """
+        candidates = self.candidates
+        all_rows = self.index_range(len(batch.rows))
+        # By task: its unfinished rows, and where its candidates end now and may end at most.
+        todo = [all_rows[lo:hi] for lo, hi in ranges]
+        ends = [candidates.range_offset(task, lo) for task, (lo, _) in enumerate(ranges)]
+        limits = [candidates.range_offset(task + 1, hi) for task, (_, hi) in enumerate(ranges)]
+        fired = self.tally[: len(ranges), : len(self.model.steps)]
+        fired[:] = 0
+        resolved: set[int] = set()  # the keys memoized in this pass
+        had_misses = True
+
+        def memoize_misses(k: int, result: tuple[int, int, int, int]) -> None:
+            _, _, miss_count, _ = result
+            if miss_count:
+                misses = self.step_caches[pending[k]].take_misses(miss_count)
+                self.resolve_misses(batch, misses.tolist(), resolved)
+
+        while pending := [task for task, indices in enumerate(todo) if len(indices)]:
+            if not had_misses:
+                return False
+            arrays = self.tables.arrays()
+            stubborn = None if self.reduction is None else self.reduction.arrays
+            retries = [np.empty(len(todo[task]), np.uint32) for task in pending]
+            for task in pending:
+                self.step_caches[task].bind(arrays)
+            resolved.clear()
+            calls = [
+                (
+                    arrays,
+                    stubborn,
+                    full,
+                    vectors,
+                    batch.fingerprints,
+                    batch.busy,
+                    only_step,
+                    todo[task],
+                    ends[task],
+                    candidates.fingerprints[: limits[task]],
+                    candidates.step,
+                    candidates.reaction,
+                    candidates.start,
+                    candidates.size,
+                    candidates.enabled_flags,
+                    fired[task],
+                    self.step_caches[task].misses,
+                    self.step_caches[task].seen,
+                    retry,
+                    self.scratch[task],
+                )
+                for task, retry in zip(pending, retries, strict=True)
+            ]
+            if stubborn is None:
+                results = self.starmap(kernels.expand, calls, memoize_misses)
+            else:  # `add_variant` writes to an array that running kernels would read
+                results = self.starmap(kernels.expand, calls)
+                for k, result in enumerate(results):
+                    memoize_misses(k, result)
+            had_misses = False
+            for task, retry, result in zip(pending, retries, results, strict=True):
+                ends[task], unfinished, miss_count, failed = result
+                todo[task] = retry[:unfinished]
+                had_misses |= miss_count > 0
+                if failed >= 0:
+                    failures.append(failed)
+        return True
 
     def apply_guards(self, rows: StateVectors, is_replay: bool) -> StateVectors:
         """Update `pruned`, and return the rows with a column of outcomes for each guarded step.
@@ -187,7 +199,8 @@ class BatchExpander(StateGraph):
             return rows
         vectors = np.empty((len(rows), rows.shape[1] + len(steps)), rows.dtype)
         slots, outcomes = np.hsplit(vectors, [rows.shape[1]])
-        slots[:], outcomes[:] = rows, GUARD_PASSES if is_replay else self.guards.outcomes(rows)
+        slots[:] = rows
+        outcomes[:] = GUARD_PASSES if is_replay else self.guards.outcomes(rows)
         for step, column in zip(steps, outcomes.T, strict=True):
             self.pruned[step] = np.flatnonzero(column == GUARD_PRUNES)
         return vectors
@@ -206,7 +219,7 @@ class BatchExpander(StateGraph):
                 self.memory.require_available()
             if step < len(self.model.steps):
                 self.tables.memoize_step(row, step)
-            elif self.reduction is not None:
+            elif self.reduction is not None:  # not a step, but a variant of the stubborn sets
                 value_id = int(batch.rows[r, self.reduction.slot])
                 self.reduction.add_variant(value_id, self.tables.values[value_id])
 
@@ -220,18 +233,16 @@ class BatchExpander(StateGraph):
     def candidate_spans(self, n: int) -> list[tuple[int, int]]:
         """Return the buffer ranges that hold the successors of a batch of n states."""
         candidates = self.candidates
-        starts = [
-            candidates.range_offset(task, first) for task, (first, _) in enumerate(self.split(n))
-        ]
-        return [
-            (start, start + int(candidates.size[first:last].sum()))
-            for start, (first, last) in zip(starts, self.split(n), strict=True)
-        ]
+        spans = []
+        for task, (lo, hi) in enumerate(self.split(n)):
+            start = candidates.range_offset(task, lo)
+            spans.append((start, start + int(candidates.size[lo:hi].sum())))
+        return spans
 
     def reserve_candidates(self, rows: int, ranges: int, per_row: int = 0) -> Candidates:
         """Return the successor buffer, grown to fit `rows` states split among `ranges` tasks."""
         self.candidates = self.candidates.with_capacity(
-            rows, ranges, per_row, len(self.model.steps)
+            rows, ranges, per_row, per_range=len(self.model.steps)
         )
         return self.candidates
 
@@ -261,10 +272,12 @@ class GuardTables:
             for applies, fails in tests:
                 codes = applies(rows, outcome == GUARD_PASSES)
                 if codes.any():
-                    outcome |= codes & GUARD_RAISES | fails(rows, codes == GUARD_PRUNES)
+                    applies_here = codes == GUARD_PRUNES  # the code of a test that is true
+                    outcome |= (codes & GUARD_RAISES) | fails(rows, applies_here)
         return outcomes.T
 
     def _tests(self, step: int, guard: Guard) -> tuple[BatchFunction, BatchFunction]:
+        """Return memoized tests of whether the guard applies, and whether its predicate fails."""
         return (
             self._memoize(step, (guard.slot,), lambda values: guard.applies(values[0])),
             self._memoize(step, guard.predicate.reads, guard.predicate.fails),

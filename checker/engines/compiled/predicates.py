@@ -18,7 +18,8 @@ from .kernels.arrays import U8, Integers, Mask, StateVectors
 
 MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
 CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time
-MAX_TABLE_BITS, MAX_TOTAL_BITS = 22, 26  # log2 of the bytes of one dense table, and about of all
+MAX_TABLE_BITS = 22  # log2 of the bytes of one dense table
+MAX_TOTAL_BITS = 26  # roughly the same for all tables together
 BLOCK_ROWS = 1 << 16  # looked up at a time, which bounds the temporary arrays
 UNEVALUATED = 255
 
@@ -32,7 +33,9 @@ class BatchFunction:
         reads: tuple[Slot, ...],
         function: Callable[[tuple[Value, ...]], int],
     ) -> None:
-        self.values, self.reads, self.function = values, reads, function
+        self.values = values
+        self.reads = reads
+        self.function = function
         self._by_value = np.empty(0, np.uint8)  # if it reads one slot
         self._by_projection: dict[tuple[int, ...], int] = {}  # otherwise
 
@@ -40,7 +43,8 @@ class BatchFunction:
         """Return the result for each row; 0 outside `among`, where it is not evaluated."""
         if len(self.reads) == 1:
             return self._look_up_values(rows[:, self.reads[0]], among)
-        results, indices = np.zeros(len(rows), np.uint8), np.flatnonzero(among)
+        results = np.zeros(len(rows), np.uint8)
+        indices = np.flatnonzero(among)
         projected = rows.take(indices, 0)[:, [*self.reads]]
         representatives, group = group_rows(projected, [*range(len(self.reads))])
         by_group = [self._look_up(tuple(ids)) for ids in rows_as_lists(projected, representatives)]
@@ -48,6 +52,7 @@ class BatchFunction:
         return results
 
     def _look_up_values(self, column: Integers, among: Mask) -> U8:
+        """Apply a function of one slot to a column of value ids; 0 outside `among`."""
         if len(self._by_value) < len(self.values):
             spare = np.full(len(self.values), UNEVALUATED, np.uint8)
             self._by_value = np.concatenate([self._by_value, spare])
@@ -72,7 +77,8 @@ class BatchPredicates:
     """
 
     def __init__(self, values: list[Value], lock: Lock | None = None) -> None:
-        self.memos, self._lock = PredicateMemos(values), lock or Lock()
+        self.memos = PredicateMemos(values)
+        self._lock = lock or Lock()
         self._numbers: dict[int, Integers] = {}  # by the address of the ValueClasses that it copies
         self._tables: dict[PredicateMemo, tuple[list[int], U8]] = {}  # with each column's bits
 
@@ -81,18 +87,20 @@ class BatchPredicates:
         failing = np.ones(len(rows), bool) if among is None else among.copy()
         for lo in range(0, len(rows), BLOCK_ROWS):
             block = slice(lo, lo + BLOCK_ROWS)
-            failing[block] = self._evaluate(predicate, rows[block], failing[block], False)
+            failing[block] = self._evaluate(predicate, rows[block], failing[block], first=False)
         return failing
 
     def first_failing(self, predicate: Predicate, rows: StateVectors) -> int | None:
         """Return the index of the first violating state. Later ones are not evaluated."""
-        failing = self._evaluate(predicate, rows, np.ones(len(rows), bool), True)
+        failing = self._evaluate(predicate, rows, np.ones(len(rows), bool), first=True)
         return int(failing.argmax()) if failing.any() else None
 
     def _evaluate(self, predicate: Predicate, rows: StateVectors, among: Mask, first: bool) -> Mask:
+        """Return which states of `among` fail. With `first`, stop evaluating at the first one."""
         with self._lock:
-            while (results := self._look_up(self.memos[predicate], rows, among, first)) is None:
-                pass
+            results = None
+            while results is None:  # start again whenever the predicate reads a new slot
+                results = self._look_up(self.memos[predicate], rows, among, first)
         failing: Mask = results == 1
         return failing
 
@@ -107,7 +115,8 @@ class BatchPredicates:
         if first and (results == 1).any():
             missing = missing[missing < (results == 1).argmax()]
         if len(missing):
-            chosen = missing[np.sort(np.unique(codes[missing], return_index=True)[1])]
+            _, first_of_each_code = np.unique(codes[missing], return_index=True)
+            chosen = missing[np.sort(first_of_each_code)]  # in the order of the states
             for code, row in zip(codes[chosen].tolist(), rows_as_lists(rows, chosen), strict=True):
                 fails = memo.fails(row)
                 if len(memo.columns) > width:
@@ -122,7 +131,8 @@ class BatchPredicates:
         """Return a table of results, and each state's index into it."""
         columns = [self._classify(classes, rows[:, slot]) for slot, classes in memo.columns]
         bits = [(len(classes.numbers) - 1).bit_length() for _, classes in memo.columns]
-        if sum(bits) > min(MAX_TABLE_BITS, MAX_TOTAL_BITS - len(self._tables).bit_length()):
+        max_bits = min(MAX_TABLE_BITS, MAX_TOTAL_BITS - len(self._tables).bit_length())
+        if sum(bits) > max_bits:  # use a temporary table of the combinations that occur
             groups, group = group_rows(np.stack(columns).T, [*range(len(columns))])
             return np.full(len(groups), UNEVALUATED, np.uint8), group
         if memo not in self._tables or self._tables[memo][0] != bits:
@@ -149,6 +159,7 @@ class BatchPredicates:
 
 def group_rows(rows: Integers, slots: list[Slot]) -> tuple[Integers, Integers]:
     """Group rows by their values in `slots`; return each group's first row and each row's group."""
+    # A row's code has its values as mixed-radix digits. Large codes are replaced by their ranks.
     code = np.zeros(len(rows), np.int64)
     for slot in slots:
         if code.max(initial=0) >> MAX_CODE_BITS:

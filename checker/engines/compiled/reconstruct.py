@@ -1,4 +1,8 @@
-"""Rebuild visited states, whose rows are not stored, by firing steps along the BFS tree."""
+"""Rebuild visited states, whose rows are not stored, by firing steps along the BFS tree.
+
+An expanded state keeps only its fingerprint, its parent and its incoming step. The cycle checks and
+resuming need rows again, and pay one memoized step for each wanted state and each of its ancestors.
+"""
 
 from __future__ import annotations
 
@@ -51,25 +55,22 @@ def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
     """Rebuild the states with the given sorted ids, along with their ancestors level by level."""
     wanted = np.zeros(search.states, bool)
     wanted[: len(search.initial)] = wanted[state_ids] = True
-    for lo in reversed(range(0, search.states, search.parent.block_size)):
-        mark_parents(
-            lo, search.parent.read(lo, min(lo + search.parent.block_size, search.states)), wanted
-        )
-    needed, position = np.flatnonzero(wanted), np.empty(search.states, np.uint32)
+    # A parent has a smaller id than its child, so one backward pass marks all ancestors.
+    block_size = search.parent.block_size
+    for lo in reversed(range(0, search.states, block_size)):
+        mark_parents(lo, search.parent.read(lo, min(lo + block_size, search.states)), wanted)
+    needed = np.flatnonzero(wanted)
+    position = np.empty(search.states, np.uint32)  # by state id: its index in `needed`
     position[needed] = np.arange(len(needed), dtype=np.uint32)
-    first = chunk_from_rows(search, initial_rows(search))
-    states = Chunk(
-        np.empty((len(needed), *first.rows.shape[1:]), first.rows.dtype),
-        np.empty((len(needed), search.width), np.uint64),
-        np.empty(len(needed), np.uint16),
-        0,
+    initial = chunk_from_rows(search, initial_rows(search))
+    states = Chunk.empty(
+        len(needed), slots=initial.rows.shape[1], dtype=initial.rows.dtype, width=search.width
     )
-    states.rows[: len(first)], states.fingerprints[: len(first)], states.busy[: len(first)] = (
-        first.rows,
-        first.fingerprints,
-        first.busy,
-    )
-    parents, steps = position[search.parent.take(needed)], search.arrival.take(needed)
+    states.rows[: len(initial)] = initial.rows
+    states.fingerprints[: len(initial)] = initial.fingerprints
+    states.busy[: len(initial)] = initial.busy
+    parents = position[search.parent.take(needed)]
+    steps = search.arrival.take(needed)
     bounds = np.searchsorted(needed, [*search.levels[1:], search.states])
     for lo, hi in pairwise(bounds.tolist()):
         for begin in range(lo, hi, search.memory.batch):
@@ -78,7 +79,7 @@ def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
                 search,
                 select_states(states, parents[begin:end]),
                 steps[begin:end],
-                states.part(begin, end),
+                out=states.part(begin, end),
             )
     compact_states(position[state_ids], states.rows, states.fingerprints, states.busy)
     return states.part(0, len(state_ids))
@@ -88,11 +89,10 @@ def rebuild_children(
     search: BatchExpander, parents: Chunk, origin: Integers, steps: Integers
 ) -> Chunk:
     """Fire steps[i] in row origin[i] of `parents`, in batches. Raises ReconstructionError."""
-    pieces = [
-        fire_steps(search, select_states(parents, indices), steps[lo : lo + len(indices)])
-        for lo in range(0, len(origin), search.memory.batch)
-        if len(indices := origin[lo : lo + search.memory.batch])
-    ]
+    pieces = []
+    for lo in range(0, len(origin), search.memory.batch):
+        batch = slice(lo, lo + search.memory.batch)
+        pieces.append(fire_steps(search, select_states(parents, origin[batch]), steps[batch]))
     return concatenate_chunks(*pieces)
 
 
@@ -102,7 +102,7 @@ def select_states(states: Chunk, indices: Integers) -> Chunk:
         states.rows.take(indices, 0),
         states.fingerprints.take(indices, 0),
         states.busy.take(indices),
-        0,
+        first=0,
     )
 
 
@@ -114,12 +114,12 @@ def fire_steps(
     Raises ReconstructionError.
     """
     n = len(steps)
-    search.expand(parents, np.ones(n, np.uint8), steps.astype(np.uint16))
+    search.expand(parents, full=np.ones(n, np.uint8), only_step=steps.astype(np.uint16))
     candidates = search.candidates
     if search.failed is not None or not candidates.size[:n].all():
         raise ReconstructionError
     return materialise_candidates(
-        search, parents, np.arange(n, dtype=np.uint32), candidates.start[:n], out
+        search, parents, origin=np.arange(n, dtype=np.uint32), indices=candidates.start[:n], out=out
     )
 
 
@@ -135,28 +135,24 @@ def materialise_candidates(
     Successor i is entry indices[i] of `search.candidates`, and comes from state origin[i] of
     `parents`. The result is written to `out` if given.
     """
-    arrays, candidates, n = search.tables.arrays(), search.candidates, len(indices)
+    arrays = search.tables.arrays()
+    candidates = search.candidates
+    n = len(indices)
     if out is None:
         dtype = np.promote_types(search.row_type(), parents.rows.dtype)
-        out = Chunk(
-            np.empty((n, parents.rows.shape[1]), dtype),
-            np.empty((n, search.tables.width), np.uint64),
-            np.empty(n, np.uint16),
-            0,
-        )
-    rows, busy = parents.rows.astype(out.rows.dtype, copy=False), parents.busy
-    ignored, arrival, may_violate = (
-        np.empty(n, np.uint32),
-        np.empty(n, np.uint16),
-        np.empty(n, np.uint8),
-    )
+        out = Chunk.empty(n, slots=parents.rows.shape[1], dtype=dtype, width=search.width)
+    rows = parents.rows.astype(out.rows.dtype, copy=False)
+    # The kernel also writes these three, which only a commit needs.
+    parent_ids = np.empty(n, np.uint32)
+    arrival = np.empty(n, np.uint16)
+    may_violate = np.empty(n, np.uint8)
     search.starmap(
         materialise,
         [
             (
                 arrays,
                 rows,
-                busy,
+                parents.busy,
                 indices,
                 origin,
                 lo,
@@ -168,7 +164,7 @@ def materialise_candidates(
                 out.rows,
                 out.fingerprints,
                 out.busy,
-                ignored,
+                parent_ids,
                 arrival,
                 may_violate,
             )
@@ -190,50 +186,33 @@ def successors(
     for lo in range(0, len(rebuilt), search.memory.batch):
         batch = rebuilt.part(lo, lo + search.memory.batch)
         n = len(batch)
-        search.expand(batch, np.ones(n, np.uint8))
-        candidates, count = search.candidates, int(search.candidates.size[:n].sum(dtype=np.int64))
-        row, step, target = (
-            np.empty(count, np.int32),
-            np.empty(count, np.uint16),
-            np.full(count, visited.UNKNOWN),
+        search.expand(batch, full=np.ones(n, np.uint8))
+        candidates = search.candidates
+        count = int(candidates.size[:n].sum(dtype=np.int64))
+        row = np.empty(count, np.int32)
+        step = np.empty(count, np.uint16)
+        target = np.full(count, visited.UNKNOWN)
+        consumed = visited.list_transitions(
+            candidates.start[:n],
+            candidates.size,
+            candidates.step,
+            search.tables.is_protocol.array,
+            look_up_targets(search, n) if logged is None else logged,
+            logged is not None,
+            lo,
+            row,
+            step,
+            target,
         )
-        if logged is None:
-            visited.list_transitions(
-                candidates.start[:n],
-                candidates.size,
-                candidates.step,
-                search.tables.is_protocol.array,
-                look_up_targets(search, n),
-                False,
-                lo,
-                row,
-                step,
-                target,
-            )
-        else:
-            logged = logged[
-                visited.list_transitions(
-                    candidates.start[:n],
-                    candidates.size,
-                    candidates.step,
-                    search.tables.is_protocol.array,
-                    logged,
-                    True,
-                    lo,
-                    row,
-                    step,
-                    target,
-                ) :
-            ]
+        if logged is not None:
+            logged = logged[consumed:]
         yield row, step, target
 
 
 def look_up_targets(search: BatchExpander, n: int) -> U32:
     """Return the state id of each successor of the n states just expanded; UNKNOWN if unvisited."""
-    candidates, targets = (
-        search.candidates,
-        np.full(len(search.candidates.final_ids), visited.UNKNOWN),
-    )
+    candidates = search.candidates
+    targets = np.full(len(candidates.final_ids), visited.UNKNOWN)
     for shards in with_each_shard_loaded(search.visited.shards):
         for first, last in search.candidate_spans(n):
             visited.find(shard_addresses(shards), candidates.fingerprints, first, last, targets)

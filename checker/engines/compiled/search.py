@@ -1,7 +1,12 @@
 """The compiled engine's breadth-first search, as a pipeline of batches.
 
-New states are numbered in order of parent row and step, whatever the number of workers. State ids
-and counterexamples therefore equal those of the reference explorer.
+A batch is first *expanded*, which yields its successors' fingerprints, and then *committed*, which
+looks them up in the visited set and builds and checks the new states. Expansion does not depend on
+the visited set, so it can run ahead of the commits, even into the next level.
+
+Batches are committed one at a time and in order. New states are numbered in order of parent row
+and step, whatever the number of workers. State ids and counterexamples therefore equal those of
+the reference explorer.
 """
 
 from __future__ import annotations
@@ -11,6 +16,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
+from itertools import pairwise
 from time import monotonic
 
 import numpy as np
@@ -26,7 +32,8 @@ from .constraint import prune_candidates
 from .debug import validate_batch
 from .expand import MAX_STATES, BatchExpander
 from .kernels import visited
-from .kernels.arrays import Integers
+from .kernels.arrays import I64, Integers
+from .reconstruct import chunk_from_rows
 from .state_graph import StateGraph
 from .storage.checkpoint import Checkpoint
 from .storage.store import Chunk, SpilledChunk, concatenate_chunks
@@ -58,10 +65,21 @@ class CompiledSearch(BatchExpander):
         previous: StateGraph | None = None,
     ) -> None:
         folder = None if checkpoint is None else checkpoint.folder
-        super().__init__(model, workers, wide, reduce, folder, max_memory, previous)
-        self.max_states, self.first = max_states or MAX_STATES, first
-        self.max_depth, self.workers = max_depth, workers
-        self.checkpoint, self.debug = checkpoint, debug
+        super().__init__(
+            model,
+            workers=workers,
+            wide=wide,
+            reduce=reduce,
+            folder=folder,
+            max_memory=max_memory,
+            previous=previous,
+        )
+        self.max_states = max_states or MAX_STATES
+        self.max_depth = max_depth
+        self.first = first
+        self.workers = workers
+        self.checkpoint = checkpoint
+        self.debug = debug
         symmetry = model.hints.symmetry
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []
@@ -84,6 +102,7 @@ class CompiledSearch(BatchExpander):
 
     def _run(self, observe: Callable[[Progress], None] | None, states: int) -> None:
         next_report = self.began
+        # Saving a checkpoint and stopping at `states` both need a level to be fully committed.
         overlap_levels = self.checkpoint is None and states > MAX_STATES
         while self.frontier and self.states < states:
             if self.checkpoint is not None:
@@ -91,7 +110,8 @@ class CompiledSearch(BatchExpander):
             if self.max_depth is not None and len(self.levels) > self.max_depth:
                 self.drain()
                 raise StopSearch
-            level, self.frontier, starts_level = self.frontier, [], True
+            level, self.frontier = self.frontier, []
+            starts_level = True
             for batch in self.batches(level):
                 check_interrupt()
                 if observe is not None and (now := monotonic()) >= next_report:
@@ -107,6 +127,7 @@ class CompiledSearch(BatchExpander):
 
     def batches(self, level: list[Chunk | SpilledChunk]) -> Iterable[Chunk]:
         """Yield a level in batches of about the configured size, releasing chunks as it goes."""
+        # Pending batches may still add to the level. They are copied, since another thread pops.
         while level or any(expansion.children is level for expansion in [*self.pending]):
             if not level:
                 self.drain(level)
@@ -122,6 +143,36 @@ class CompiledSearch(BatchExpander):
         """Restore the checkpoint if there is one, otherwise add and check the initial states."""
         if self.checkpoint is not None and self.checkpoint.open(self, observe):
             return
+        initial = self._distinct_initial_states()
+        n = len(initial)
+        # Pose as a batch in which each row has one candidate: the initial state itself.
+        candidates = self.candidates = Candidates(rows=n, capacity=n, width=self.width)
+        candidates.fingerprints[:n] = initial.fingerprints
+        candidates.new[:n] = candidates.start[:n] = np.arange(n)
+        candidates.size[:n] = 1
+        candidates.reaction[:n] = self.tables.initial_reaction()
+        self.visited.insert(candidates, rows=n, ranges=[(0, n)], base=0)
+        allowed = min(n, self.max_states)
+        new = NewStates(
+            states=initial.part(0, allowed),
+            may_violate=np.ones(allowed, np.uint8),
+            parents=np.zeros(allowed, np.uint32),
+            arrivals=np.zeros(allowed, np.uint16),
+            kept=allowed,
+        )
+        SafetyChecker(self, candidates, new).finish()
+        kept = initial.part(0, new.kept)
+        self.parent.extend(new.parents[: new.kept])
+        self.arrival.extend(new.arrivals[: new.kept])
+        self.update_digest(kept.fingerprints)
+        self.states = new.kept
+        self.quiescent = int(np.count_nonzero(kept.busy == 0))
+        self.frontier = [kept]
+        if allowed < n or new.stops_at_violation:
+            raise StopSearch
+
+    def _distinct_initial_states(self) -> Chunk:
+        """Return the distinct initial states within the constraint, and list them in `initial`."""
         rows = []
         seen = set()
         for i, initial in enumerate(self.model.initial_states):
@@ -132,38 +183,10 @@ class CompiledSearch(BatchExpander):
                 self.initial.append(i)
                 rows.append(row)
         table = np.array(rows, self.row_type()).reshape(len(rows), len(self.model.layout.slots))
-        fingerprints = np.bitwise_xor.reduce(self.tables.key.array[table], axis=1)
+        states = chunk_from_rows(self, table)
         if self.orbits is not None:
-            fingerprints = self.orbits.of_rows(table)
-        busy = self.tables.busy.array[table].sum(axis=1, dtype=np.uint16)
-        n = len(table)
-        candidates = self.candidates = Candidates(n, n, self.width)
-        (
-            candidates.fingerprints[:n],
-            candidates.new[:n],
-            candidates.start[:n],
-            candidates.size[:n],
-        ) = fingerprints, np.arange(n), np.arange(n), 1
-        candidates.reaction[:n] = self.tables.initial_reaction()
-        self.visited.insert(candidates, n, [(0, n)], 0)
-        exceeds_limit = n > self.max_states
-        n = min(n, self.max_states)
-        new = NewStates(
-            Chunk(table, fingerprints, busy, 0).part(0, n),
-            np.ones(n, np.uint8),
-            np.zeros(n, np.uint32),
-            np.zeros(n, np.uint16),
-            n,
-        )
-        SafetyChecker(self, candidates, new).finish()
-        n = new.kept
-        self.parent.extend(new.parents[:n])
-        self.arrival.extend(new.arrivals[:n])
-        self.update_digest(fingerprints[:n])
-        self.states, self.quiescent = n, int(np.count_nonzero(busy[:n] == 0))
-        self.frontier = [new.states.part(0, n)]
-        if exceeds_limit or new.stops_at_violation:
-            raise StopSearch
+            states.fingerprints = self.orbits.of_rows(table)
+        return states
 
     def process_batch(self, batch: Chunk, starts_level: bool) -> None:
         """Compute a batch's successors and add them to the graph, now or on a background thread."""
@@ -173,10 +196,8 @@ class CompiledSearch(BatchExpander):
             self.drain()
             return
         self.start_committer()
-        expansion, max_pending = (
-            self.expand_batch(batch, starts_level),
-            MAX_PENDING_BATCHES if self.memory.limit is None else 1,
-        )
+        expansion = self.expand_batch(batch, starts_level)
+        max_pending = MAX_PENDING_BATCHES if self.memory.limit is None else 1
         while len(self.pending) >= max_pending:
             self.start_committer()
             self.wait_for_committer(lambda: len(self.pending) < max_pending)
@@ -184,6 +205,7 @@ class CompiledSearch(BatchExpander):
 
     def start_committer(self) -> None:
         """Ensure that a thread is adding the pending batches to the graph. Raises StopSearch."""
+        # A condition that already holds only asks whether the previous committer has ended.
         if self.pending and self.wait_for_committer(lambda: True):
             self.wait_for_committer = self.threads.start_background(self.commit_pending)
 
@@ -213,7 +235,8 @@ class CompiledSearch(BatchExpander):
     def drain(self, into: list[Chunk | SpilledChunk] | None = None) -> None:
         """Add pending batches to the graph until none is left or the frontier `into` has states."""
         while self.pending and not into:
-            if self.wait_for_committer(lambda: bool(into)) and self.pending and not into:
+            has_committer_ended = self.wait_for_committer(lambda: bool(into))
+            if has_committer_ended and self.pending and not into:
                 self.commit_next()
 
     def abandon(self) -> None:
@@ -227,23 +250,15 @@ class CompiledSearch(BatchExpander):
 
     def expand_batch(self, batch: Chunk, starts_level: bool) -> ExpandedBatch:
         """Compute a batch's successors and apply the debug checks and the state constraint."""
-        full = (
-            np.ones(len(batch), np.uint8)
-            if self.reduction is None
-            else np.zeros(len(batch), np.uint8)
-        )
+        full = np.full(len(batch), self.reduction is None, np.uint8)
         self.candidates = (
-            self.spare_buffers.pop()
-            if self.spare_buffers
-            else Candidates(1 << 9, 1 << 12, self.width)
+            self.spare_buffers.pop() if self.spare_buffers else Candidates.small(self.width)
         )
         fired = self.expand(batch, full)
-        if (
-            self.debug
-            and self.failed is None
-            and (mismatch := validate_batch(self, batch)) is not None
-        ):
-            row, step, self.tables.causes[mismatch[1]] = mismatch
+        mismatch = validate_batch(self, batch) if self.debug and self.failed is None else None
+        if mismatch is not None:
+            row, step, error = mismatch
+            self.tables.causes[step] = error
             self.failed = (batch.first + row, step)
             self.candidates.truncate(row, step - 1)
             fired = self.candidates.count_by_step(len(batch), len(self.model.steps))
@@ -253,38 +268,36 @@ class CompiledSearch(BatchExpander):
             self.orbits.canonicalize(batch)
         failed, self.failed = self.failed, None  # reported only if this batch is committed
         return ExpandedBatch(
-            batch,
-            full,
-            self.candidates,
-            fired,
-            self.fired_by_range,
-            failed,
-            self.frontier,
-            starts_level,
+            batch=batch,
+            full=full,
+            candidates=self.candidates,
+            fired=fired,
+            fired_by_range=self.fired_by_range,
+            failed=failed,
+            children=self.frontier,
+            starts_level=starts_level,
         )
 
     def commit(self, expansion: ExpandedBatch) -> None:
         """Add a batch's new states and edges to the graph. Raises StopSearch if the search ends."""
-        candidates, rows, fired = expansion.candidates, len(expansion.batch), expansion.fired
+        candidates = expansion.candidates
+        rows = len(expansion.batch)
         new_count = self.visited.insert(candidates, rows, self.split(rows), self.states)
         if expansion.starts_level:
             self.levels.append(self.states)
         write_edges, keep_edges = self.edge_writers(expansion)
-        new = build_new_states(
-            self,
-            expansion.batch,
-            candidates,
-            new_count,
-            [*self.memory.flush_tasks(self), *write_edges],
-        )
-        kept, stop = new.kept, new.ends_search or expansion.failed is not None
+        side_tasks = [*self.memory.flush_tasks(self), *write_edges]
+        new = build_new_states(self, expansion.batch, candidates, new_count, side_tasks)
+        kept = new.kept
+        stop = new.ends_search or expansion.failed is not None
+        fired = expansion.fired
         expanded_rows = rows
         if expansion.failed is not None:
-            expanded_rows = expansion.failed[0] - expansion.batch.first
+            failed_state, _ = expansion.failed
+            expanded_rows = failed_state - expansion.batch.first
         if new.ends_search:
-            last = (
-                kept - 1 if new.stops_at_violation else kept
-            )  # the candidate with which the search ends
+            # Count transitions only up to the violating state, or the first one beyond the limit.
+            last = kept - 1 if new.stops_at_violation else kept
             expanded_rows = int(candidates.origin[last])
             candidates.truncate(expanded_rows, int(candidates.step[candidates.new[last]]))
             fired = candidates.count_by_step(rows, len(self.model.steps))
@@ -295,24 +308,27 @@ class CompiledSearch(BatchExpander):
             if self.reduction is not None:
                 self.full.extend(expansion.full)
         if self.quiescence is not None:
-            completed = (
-                expansion.batch.part(0, expanded_rows),
-                candidates.enabled_flags[:expanded_rows],
-            )
+            expanded = expansion.batch.part(0, expanded_rows)
             if self.quiescence.recording is not None and self.memory.limit is None:
-                self.quiescence.recording.record(completed[0], candidates, self.states)
-            stop |= self.quiescence.check_batch(self.tables.batch, *completed) and self.first
+                self.quiescence.recording.record(expanded, candidates, first_new=self.states)
+            required_failed = self.quiescence.check_batch(
+                self.tables.batch, expanded, candidates.enabled_flags[:expanded_rows]
+            )
+            stop |= required_failed and self.first
         if kept:
-            expansion.children.append(states := new.states.part(0, kept))
+            states = new.states.part(0, kept)
+            expansion.children.append(states)
             self.update_digest(states.fingerprints)
-        self.states, self.quiescent, self.fired = (
-            self.states + kept,
-            self.quiescent + new.quiescent,
-            self.fired + fired,
-        )
+        self._add_to_counts(new, fired)
         self.memory.spill_edges(self)
         if stop:
             raise StopSearch
+
+    def _add_to_counts(self, new: NewStates, fired: I64) -> None:
+        total_fired = self.fired + fired  # not in place: another thread may be reporting progress
+        self.states += new.kept
+        self.quiescent += new.quiescent
+        self.fired = total_fired
 
     def edge_writers(
         self, expansion: ExpandedBatch
@@ -323,22 +339,16 @@ class CompiledSearch(BatchExpander):
         if expansion.failed is not None or (self.quiescence is not None and self.reduction is None):
             return [], lambda: None
         rows = len(expansion.batch)
-        candidates, arrays, ranges, degree = (
-            expansion.candidates,
-            self.tables.arrays(self.view),
-            self.split(rows),
-            self.degree.reserve(rows),
-        )
-        is_recorded = (
-            arrays.is_protocol if self.reduction is None else np.ones_like(arrays.is_protocol)
-        )
-        ends = np.cumsum(
-            expansion.fired_by_range @ (is_recorded[: expansion.fired_by_range.shape[1]] > 0)
-        ).tolist()
-        targets, reactions = self.edges.reserve(ends[-1]), self.edge_reactions.reserve(ends[-1])
+        candidates = expansion.candidates
+        is_protocol = self.tables.arrays(self.view).is_protocol
+        is_recorded = is_protocol if self.reduction is None else np.ones_like(is_protocol)
+        edges_by_range = expansion.fired_by_range @ (is_recorded[: len(self.model.steps)] > 0)
+        ends = np.cumsum(edges_by_range).tolist()
+        degree = self.degree.reserve(rows)
+        targets = self.edges.reserve(ends[-1])
+        reactions = self.edge_reactions.reserve(ends[-1])
 
         def write(lo: int, hi: int, begin: int, end: int) -> None:
-            outputs = degree, targets[begin:end], reactions[begin:end]
             visited.write_edges(
                 is_recorded,
                 candidates.target,
@@ -350,7 +360,9 @@ class CompiledSearch(BatchExpander):
                 hi,
                 self.states,
                 candidates.id_translation,
-                *outputs,
+                degree,
+                targets[begin:end],
+                reactions[begin:end],
             )
 
         def keep() -> None:
@@ -359,28 +371,26 @@ class CompiledSearch(BatchExpander):
             if self.has_edge_reactions:
                 self.edge_reactions.extend(reactions)
 
-        return [
+        writers: list[Callable[[], None]] = [
             partial(write, lo, hi, begin, end)
-            for (lo, hi), begin, end in zip(ranges, [0, *ends[:-1]], ends, strict=True)
-        ], keep
+            for (lo, hi), (begin, end) in zip(self.split(rows), pairwise([0, *ends]), strict=True)
+        ]
+        return writers, keep
 
     def expand_fully(self, state_ids: Integers, batch: Chunk) -> None:
         """Re-expand reduced states with all enabled steps, as the cycle proviso requires."""
         rows = len(state_ids)
-        before = self.expand(batch, np.zeros(rows, np.uint8))
-        fired = self.expand(batch, np.ones(rows, np.uint8)) - before
-        new_count = self.visited.insert(self.candidates, rows, self.split(rows), self.states)
-        candidates, new = self.candidates, build_new_states(self, batch, self.candidates, new_count)
+        already_counted = self.expand(batch, full=np.zeros(rows, np.uint8))
+        fired = self.expand(batch, full=np.ones(rows, np.uint8)) - already_counted
+        candidates = self.candidates
+        new_count = self.visited.insert(candidates, rows, self.split(rows), self.states)
+        new = build_new_states(self, batch, candidates, new_count)
         self.parent.extend(state_ids[new.parents[: new.kept]].astype(np.uint32))
         self.arrival.extend(new.arrivals[: new.kept])
-        degree, targets = (
-            np.empty(rows, np.uint16),
-            np.empty(int(candidates.size[:rows].sum()), np.uint32),
-        )
-        all_steps, reactions = (
-            np.ones_like(self.tables.arrays().is_protocol),
-            np.empty(len(targets), np.uint16),
-        )
+        degree = np.empty(rows, np.uint16)
+        targets = np.empty(int(candidates.size[:rows].sum()), np.uint32)
+        reactions = np.empty(len(targets), np.uint16)
+        all_steps = np.ones_like(self.tables.arrays().is_protocol)
         visited.write_edges(
             all_steps,
             candidates.target,
@@ -399,10 +409,6 @@ class CompiledSearch(BatchExpander):
         self.reexpanded.append((np.repeat(state_ids, degree), targets.astype(np.int64)))
         self.frontier = [new.states.part(0, new.kept)] if new.kept else []
         self.update_digest(new.states.fingerprints[: new.kept])
-        self.states, self.quiescent, self.fired = (
-            self.states + new.kept,
-            self.quiescent + new.quiescent,
-            self.fired + fired,
-        )
+        self._add_to_counts(new, fired)
         if new.ends_search or self.failed is not None:
             raise StopSearch

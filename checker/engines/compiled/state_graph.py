@@ -35,6 +35,7 @@ class StateGraph:
     def __init__(
         self,
         model: Model,
+        *,
         workers: int,
         wide: bool,
         reduce: bool,
@@ -43,27 +44,29 @@ class StateGraph:
     ) -> None:
         assert len(model.steps) < 1 << 16, "steps are numbered with 16 bits"
         self.began: float = monotonic() if previous is None else previous.began
-        self.model, self.folder = model, folder
+        self.model = model
+        self.folder = folder
         self.threads = Workers(workers)
-        self.starmap, self.split = self.threads.starmap, self.threads.split
-        views = 2 if workers > 1 else 1
+        self.starmap = self.threads.starmap
+        self.split = self.threads.split
+        views = 2 if workers > 1 else 1  # a committing thread needs its own view of the tables
         self.tables: Tables = (
             tables_for(model, wide, views) if previous is None else previous.tables
         )
-        self.width = self.tables.width
+        self.width = self.tables.width  # 64-bit words per fingerprint
         self.reduction: Reduction | None = None
         if reduce:
             self.reduction = (previous and previous.reduction) or Reduction(model)
         self.visited = VisitedSet(self.width, folder, self.starmap)
         # Per state: its BFS parent and incoming step (0 for initial states).
-        self.parent, self.arrival = SpillableLog(np.uint32, folder), SpillableLog(np.uint16, folder)
+        self.parent = SpillableLog(np.uint32, folder)
+        self.arrival = SpillableLog(np.uint16, folder)
         # Per expanded state: its recorded out-degree and targets, and whether it was fully
         # expanded.
-        self.degree, self.edges, self.full = (
-            SpillableLog(np.uint16, folder),
-            SpillableLog(np.uint32, folder, EDGE_BLOCK_SIZE),
-            SpillableLog(np.uint8, folder),
-        )
+        self.degree = SpillableLog(np.uint16, folder)
+        self.edges = SpillableLog(np.uint32, folder, EDGE_BLOCK_SIZE)
+        self.full = SpillableLog(np.uint8, folder)
+        # The logs that a checkpoint saves, by file name.
         self.logs = {
             "parents": self.parent,
             "steps": self.arrival,
@@ -73,10 +76,8 @@ class StateGraph:
         }
         # Per edge: its reaction or UNKNOWN_REACTION. Unavailable after resuming, because the memo
         # tables are not part of a checkpoint.
-        self.edge_reactions, self.has_edge_reactions = (
-            SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE),
-            True,
-        )
+        self.edge_reactions = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)
+        self.has_edge_reactions = True
         # The table sizes, and the reactions that may lie on a cycle at those sizes.
         self.reversible_cache: tuple[tuple[int, int], Mask] | None = None
         # Edge sources and targets of the states re-expanded for the cycle proviso.
@@ -85,8 +86,9 @@ class StateGraph:
         self.initial: list[int] = []
         self.levels = [0]  # the first state of each depth
         self.states = self.quiescent = self.digest = 0
-        self.fired = np.zeros(len(model.steps), np.int64)
+        self.fired = np.zeros(len(model.steps), np.int64)  # by step: its transitions
         self.violations: dict[int, tuple[int, int]] = {}  # by property: the state and the check
+        # By property, with one spare entry: whether it is still checked.
         self.active = np.ones(len(model.properties) + 1, np.uint8)
         self.failed: tuple[int, int] | None = None  # the state and the step
         self.frontier: list[Chunk | SpilledChunk] = []
@@ -105,19 +107,22 @@ class StateGraph:
         return np.uint16 if len(self.tables.values) <= 1 << 16 else np.uint32
 
     def fingerprint(self, state: State) -> tuple[int, ...]:
-        return tuple(
-            np.bitwise_xor.reduce(self.tables.key.array[self.tables.row(state)], axis=0).tolist()
-        )
+        """Compute a state's fingerprint from scratch, as the XOR of its values' keys."""
+        keys = self.tables.key.array[self.tables.row(state)]
+        return tuple(np.bitwise_xor.reduce(keys, axis=0).tolist())
 
     def update_digest(self, fingerprints: U64) -> None:
         """XOR new states' fingerprints into the digest that validates a checkpoint."""
-        self.digest ^= int(np.bitwise_xor.reduce(fingerprints[:, 0])) if len(fingerprints) else 0
+        if len(fingerprints):
+            self.digest ^= int(np.bitwise_xor.reduce(fingerprints[:, 0]))
 
     def extents(self) -> list[tuple[int, int, int, int]]:
         """Return (first state, end state, first edge, end edge) for each block of states."""
-        extents, end = [], 0
+        extents = []
+        end = 0
         for first in range(0, len(self.degree), BLOCK_STATES):
-            last, begin = min(first + BLOCK_STATES, len(self.degree)), end
+            last = min(first + BLOCK_STATES, len(self.degree))
+            begin = end
             end += int(self.degree.read(first, last).sum(dtype=np.int64))
             extents.append((first, last, begin, end))
         return extents
@@ -136,23 +141,29 @@ class StateGraph:
 
     def extra_edges(self) -> tuple[Integers, Integers]:
         """Return the sources and targets of the edges added by the reduction's cycle proviso."""
-        none = [(np.empty(0, np.int64), np.empty(0, np.int64))]
-        source, target = (
-            np.concatenate(column) for column in zip(*(self.reexpanded or none), strict=True)
-        )
-        return source, target
+        if not self.reexpanded:
+            return np.empty(0, np.int64), np.empty(0, np.int64)
+        sources, targets = zip(*self.reexpanded, strict=True)
+        return np.concatenate(sources), np.concatenate(targets)
 
     def progress(self, frontier: int, depth: int, now: float) -> Progress:
-        seconds, tables = now - self.began, self.tables
-        sizes = np.diff(self.levels).tolist()
-        counts = self.states, int(self.fired.sum()), frontier, depth
         return Progress(
-            *counts, seconds, len(tables.values), tables.entry_count, estimate_total_states(sizes)
+            states=self.states,
+            transitions=int(self.fired.sum()),
+            frontier=frontier,
+            depth=depth,
+            seconds=now - self.began,
+            values=len(self.tables.values),
+            answers=self.tables.entry_count,
+            expected=estimate_total_states(np.diff(self.levels).tolist()),
         )
 
     def depth(self, i: int) -> int:
         """Return the depth of state i in the BFS tree."""
-        return len(self.path(i)[1]) if self.reexpanded else bisect_right(self.levels, i) - 1
+        if self.reexpanded:  # the cycle proviso adds levels whose parents are at any depth
+            _, steps = self.path(i)
+            return len(steps)
+        return bisect_right(self.levels, i) - 1
 
     def deepest_level(self) -> int:
         """Return the greatest depth of any state."""

@@ -22,20 +22,26 @@ class OrbitFingerprints:
     """The tables of a `Symmetry` as arrays, with random Zobrist keys for its value ids."""
 
     def __init__(self, search: BatchExpander, symmetry: Symmetry) -> None:
-        self.search, self.symmetry, self.random = search, symmetry, Random(1)
-        columns = len(symmetry.words) + 1 if symmetry.is_enumerated else len(symmetry.names)
+        self.search = search
+        self.symmetry = symmetry
+        self.random = Random(1)
         self.translation = Column(np.uint32)  # from the engine's value ids
-        self.keys, self.weights = Column(np.uint64, 2), Column(np.uint64, columns)
-        self.images = Column(
-            np.uint32, columns if symmetry.is_enumerated else len(symmetry.generators)
-        )
-        self.swap_before = np.array(
-            [] if symmetry.is_enumerated else symmetry.swap_before, np.int32
-        )
+        self.keys = Column(np.uint64, 2)
+        if symmetry.is_enumerated:
+            permutations = len(symmetry.words) + 1
+            self.weights = Column(np.uint64, permutations)
+            self.images = Column(np.uint32, permutations)
+            self.swap_before = np.empty(0, np.int32)
+        else:
+            self.weights = Column(np.uint64, len(symmetry.names))
+            self.images = Column(np.uint32, len(symmetry.generators))
+            self.swap_before = np.array(symmetry.swap_before, np.int32)
 
     def update(self) -> None:
         """Add the values that the engine has interned since the last call."""
-        tables, symmetry, bits = self.search.tables, self.symmetry, self.random.getrandbits
+        tables = self.search.tables
+        symmetry = self.symmetry
+        bits = self.random.getrandbits
         with tables.lock, symmetry.lock:
             for index in range(len(self.translation.items), len(tables.values)):
                 self.translation.append(symmetry.intern(tables.slots[index], tables.values[index]))
@@ -43,7 +49,8 @@ class OrbitFingerprints:
         self.keys.extend([(bits(64), bits(64)) for _ in range(first, end)])
         if symmetry.is_enumerated:
             # Weights are independent of the keys, since a minimum is not uniformly distributed.
-            weights, images = [bits(64) for _ in range(first, end)], symmetry.permuted[first:end]
+            weights = [bits(64) for _ in range(first, end)]
+            images = symmetry.permuted[first:end]
             self.weights.extend([[weights[image - first] for image in row] for row in images])
             self.images.extend(images)
         else:
@@ -71,10 +78,12 @@ class OrbitFingerprints:
 
     def canonicalize(self, batch: Chunk) -> None:
         """Replace the fingerprints of a batch's successors, except self-loops and pruned steps."""
-        search, fingerprints = self.search, self.search.candidates.fingerprints
+        search = self.search
+        fingerprints = search.candidates.fingerprints
         origin, indices = search.candidates.by_row(len(batch))
         moves = (fingerprints.take(indices, 0) != batch.fingerprints.take(origin, 0)).any(axis=1)
-        origin, indices = origin[moves].astype(np.uint32), indices[moves].astype(np.uint32)
+        origin = origin[moves].astype(np.uint32)
+        indices = indices[moves].astype(np.uint32)
         for lo in range(0, len(indices), search.memory.batch):
             part = slice(lo, lo + search.memory.batch)
             successors = materialise_candidates(search, batch, origin[part], indices[part])

@@ -9,7 +9,9 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import pairwise
 from threading import Event
-from typing import Any
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 MIN_PARALLEL_ROWS = 1 << 12  # fewer are not worth a second thread
 MIN_PARALLEL_CHEAP_ROWS = 1 << 13  # the same for kernels that do little per row
@@ -30,22 +32,23 @@ class Workers:
     def split(self, n: int, min_rows: int | None = None) -> list[tuple[int, int]]:
         """Split [0, n) into ranges of decreasing size, so that the threads finish together.
 
-        Fewer than `min_rows` rows form a single range.
+        Fewer than `min_rows` rows form a single range, and two ranges are of equal size.
         """
         pieces = min(self.max_tasks, max(1, 2 * n // (min_rows or MIN_PARALLEL_ROWS)))
         ends = [0]
         for remaining in range(pieces, 0, -1):
-            ends.append(
-                ends[-1] + (n - ends[-1]) * 2 // (remaining + 1 if pieces > 2 else 2 * remaining)
-            )
+            rest = n - ends[-1]
+            # Of sizes in the ratio k : k - 1 : ... : 1, the first is 2 / (k + 1) of the sum.
+            size = rest * 2 // (remaining + 1) if pieces > 2 else rest // remaining
+            ends.append(ends[-1] + size)
         return [*pairwise(ends)]
 
     def starmap(
         self,
-        task: Callable[..., Any],
-        arguments: Sequence[tuple[Any, ...]],
-        on_result: Callable[[int, Any], None] | None = None,
-    ) -> list[Any]:
+        task: Callable[..., T],
+        arguments: Sequence[tuple[object, ...]],
+        on_result: Callable[[int, T], None] | None = None,
+    ) -> list[T]:
         """Call `task` with each tuple of arguments in parallel; return the results in order.
 
         `on_result(index, result)` runs on the caller's thread, possibly while other tasks are
@@ -53,7 +56,8 @@ class Workers:
         """
         results: list[Any] = [None] * len(arguments)
         # Shared without a lock: `next`, `append` and `popleft` are atomic.
-        todo, done = iter(range(len(arguments))), deque[int]()
+        todo = iter(range(len(arguments)))
+        done: deque[int] = deque()
 
         def work() -> Iterator[None]:
             for k in todo:
@@ -63,13 +67,10 @@ class Workers:
 
         def report() -> None:
             while done and on_result is not None:
-                on_result(k := done.popleft(), results[k])
+                k = done.popleft()
+                on_result(k, results[k])
 
-        helpers = (
-            []
-            if self.pool is None
-            else [self._enqueue(work) for _ in range(min(self.count, len(arguments)) - 1)]
-        )
+        helpers = [self._enqueue(work) for _ in range(min(self.count, len(arguments)) - 1)]
         try:
             for _ in work():
                 report()
@@ -98,7 +99,8 @@ class Workers:
                 break
             if future.set_running_or_notify_cancel():
                 try:
-                    deque(work(), 0)
+                    for _ in work():
+                        pass
                 except BaseException as raised:
                     future.set_exception(raised)
                 else:
@@ -106,21 +108,20 @@ class Workers:
                 return True
         return False
 
-    def start_background(
-        self, task: Callable[..., None], *arguments: Any
-    ) -> Callable[[Callable[[], bool]], bool]:
+    def start_background(self, task: Callable[[], None]) -> Callable[[Callable[[], bool]], bool]:
         """Start `task` on another thread and return a function `wait(until)`.
 
         `wait` helps with queued work until the task ends or `until()` is true. It returns whether
         the task has ended, and re-raises the task's exception.
         """
         assert self.pool is not None, "requires at least two workers"
-        running = self.pool.submit(task, *arguments)
+        running = self.pool.submit(task)
         running.add_done_callback(lambda _: self.wakeup.set())
 
         def wait(until: Callable[[], bool]) -> bool:
             while not running.done() and not until():
                 self.wakeup.clear()
+                # Test again: a wake-up just before `clear` would otherwise be lost.
                 if not running.done() and not until() and not self._run_queued():
                     self.wakeup.wait()
             if running.done():

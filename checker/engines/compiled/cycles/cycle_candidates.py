@@ -10,6 +10,7 @@ acyclic. Otherwise only the edges of the remaining reactions need to be searched
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import NamedTuple
 
 import numpy as np
@@ -51,42 +52,45 @@ def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
     This is the largest set in which every change to a variable can be undone by effects of the set.
     `owners` and `values` count the effects and the interned values.
     """
-    owner, (change, source, target), reversible, remaining = (
-        changes.owner,
-        changes[1:],
-        np.ones(owners, bool),
-        -1,
-    )
-    order = np.argsort(source, kind="stable")  # `components` needs sorted sources
-    change, source, target = change[order], source[order], target[order]
-    while remaining != (remaining := int(np.count_nonzero(reversible))):
+    owner = changes.owner
+    order = np.argsort(changes.source, kind="stable")  # `components` needs sorted sources
+    change = changes.change[order]
+    source = changes.source[order]
+    target = changes.target[order]
+    reversible = np.ones(owners, bool)
+    while True:
+        before = np.count_nonzero(reversible)
         active = reversible[owner[change]]
         component = scc.components(source[active], target[active], values)
+        is_on_cycle = component[source[active]] == component[target[active]]
         is_undone = np.zeros(len(owner), bool)
-        is_undone[change[active][component[source[active]] == component[target[active]]]] = True
+        is_undone[change[active][is_on_cycle]] = True
         reversible[owner[~is_undone]] = False
-    return reversible
+        if np.count_nonzero(reversible) == before:
+            return reversible
 
 
 def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
-    """Return the (old, new) value pairs that the memoized effects of the relevant steps can
-    cause.
+    """Return the (old, new) value pairs that the reactions of the relevant steps can cause.
+
+    A write has one pair. A receive or an append has one for each known value of its channel to
+    which it applies.
     """
-    owner: list[int] = []
+    owner: list[int] = []  # by change: its reaction
     written: list[tuple[int, int, int]] = []  # change, old value, new value
-    # change, trie node that maps old values to new ones
-    looked_up: list[tuple[int, int]] = []
+    looked_up: list[tuple[int, int]] = []  # change, trie node that maps old values to new ones
     taken: list[tuple[int, int]] = []  # change, received message
     both: list[tuple[int, int, int]] = []  # change, received message, trie node
     for reaction, (step, message, old) in tables.operands.items():
         if not is_relevant[step]:
             continue
         columns = tables.reactions[reaction]
-        channel = columns[TAKES]
-        for slot, number in tables.change.items[columns[CHANGES] : columns[CHANGES + 1]]:
-            written.append((len(owner), old[slot], number))
+        channel = columns[TAKES]  # -1 once a change accounts for the receive
+        for slot, new in tables.change.items[columns[CHANGES] : columns[CHANGES + 1]]:
+            written.append((len(owner), old[slot], new))
             owner.append(reaction)
-            channel = -1 if slot == channel else channel
+            if slot == channel:
+                channel = -1
         for slot, node in tables.appended.items[columns[APPENDS] : columns[APPENDS + 1]]:
             if slot == channel:
                 both.append((len(owner), message, node))
@@ -97,30 +101,53 @@ def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
         if channel >= 0:
             taken.append((len(owner), message))
             owner.append(reaction)
-    entries, head, tail = (
-        tables.lookup.entries,
-        tables.head.array[: len(tables.values)],
-        tables.tail.array,
-    )
+    transitions = [
+        np.array(written, np.int64).reshape(-1, 3).T,
+        append_transitions(tables, looked_up),
+        *receive_transitions(tables, taken, both),
+    ]
+    change, source, target = np.concatenate(transitions, axis=1)
+    occurs = target >= 0  # otherwise the lookup failed or was never made
+    return SlotChanges(np.array(owner, np.int64), change[occurs], source[occurs], target[occurs])
+
+
+def append_transitions(tables: Tables, looked_up: list[tuple[int, int]]) -> I64:
+    """Return the rows (change, old value, new value) for each (change, trie node) given.
+
+    The transitions of a node are its entries, which are adjacent once the keys are sorted.
+    """
+    entries = tables.lookup.entries
     keys = np.fromiter(entries, np.int64, len(entries))
-    order, by_head = np.argsort(keys), np.argsort(head, kind="stable")
-    keys, leads_to = keys[order], np.fromiter(entries.values(), np.int64, len(entries))[order]
-    heads, transitions = head[by_head], [np.array(written, np.int64).reshape(-1, 3).T]
+    order = np.argsort(keys)
+    keys = keys[order]
+    leads_to = np.fromiter(entries.values(), np.int64, len(entries))[order]
     change, nodes = np.array(looked_up, np.int64).reshape(-1, 2).T
-    match, index = indices_in_ranges(keys, nodes << VALUE_BITS, nodes + 1 << VALUE_BITS)
-    transitions.append(np.array([change[match], keys[index] & VALUE_MASK, leads_to[index]]))
+    match, index = indices_in_ranges(keys, nodes << VALUE_BITS, (nodes + 1) << VALUE_BITS)
+    return np.array([change[match], keys[index] & VALUE_MASK, leads_to[index]])
+
+
+def receive_transitions(
+    tables: Tables, taken: list[tuple[int, int]], both: list[tuple[int, int, int]]
+) -> list[I64]:
+    """Return arrays with the rows (change, old value, new value) for the changes that receive.
+
+    `taken` lists (change, message), which applies to every channel value that starts with the
+    message. `both` adds the trie node of an append to the same channel.
+    """
+    head = tables.head.array[: len(tables.values)]
+    tail = tables.tail.array
+    by_head = np.argsort(head, kind="stable")
+    heads = head[by_head]
     change, messages = np.array(taken, np.int64).reshape(-1, 2).T
     match, index = indices_in_ranges(heads, messages, messages + 1)
-    transitions.append(np.array([change[match], by_head[index], tail[by_head[index]]]))
+    transitions = [np.array([change[match], by_head[index], tail[by_head[index]]])]
     for number, message, node in both:
-        transitions += [
-            np.array([[number], [value], [entries.get(node << VALUE_BITS | int(tail[value]), -1)]])
-            for value in by_head[slice(*np.searchsorted(heads, [message, message + 1]))].tolist()
-        ]
-    change, source, target = np.concatenate(transitions, axis=1)
-    return SlotChanges(
-        np.array(owner, np.int64), change[target >= 0], source[target >= 0], target[target >= 0]
-    )
+        lo, hi = np.searchsorted(heads, [message, message + 1])
+        for value in by_head[lo:hi].tolist():
+            new = tables.lookup.get(node, int(tail[value]))
+            if new is not None:
+                transitions.append(np.array([[number], [value], [new]]))
+    return transitions
 
 
 def indices_in_ranges(
@@ -129,9 +156,10 @@ def indices_in_ranges(
     """Return all pairs (i, j) with lower[i] <= ordered[j] < upper[i], as two arrays."""
     lo = np.searchsorted(ordered, lower)
     counts = np.searchsorted(ordered, upper) - lo
-    return np.repeat(np.arange(len(lo)), counts), np.arange(counts.sum()) + np.repeat(
-        lo - np.cumsum(counts) + counts, counts
-    )
+    first_pair = np.cumsum(counts) - counts  # by i
+    i = np.repeat(np.arange(len(lo)), counts)
+    j = np.arange(counts.sum()) + np.repeat(lo - first_pair, counts)
+    return i, j
 
 
 def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
@@ -158,6 +186,7 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
     if search.reversible_cache is None or search.reversible_cache[0] != table_size:
         search.reversible_cache = table_size, reversible_reactions(search)
     reversible = search.reversible_cache[1]
+    # Edge labels have 16 bits, so all later reactions share the label UNKNOWN_REACTION.
     wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
     wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
     wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
@@ -165,9 +194,8 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
         ReactionEdges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))
     ]
     blocks = iter(search.extents() if wanted.any() else ())
-    while group := [
-        extent for _, extent in zip(range(search.threads.max_tasks), blocks, strict=False)
-    ]:
+    # Read only a few blocks at a time, since the logs may be larger than memory.
+    while group := list(islice(blocks, search.threads.max_tasks)):
         selected += search.starmap(
             select_edges,
             [
@@ -189,19 +217,15 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
 def reversible_reactions(search: StateGraph) -> Mask:
     """Return a mask of the memoized step effects (reactions) that may lie on a cycle."""
     tables = search.tables
-    is_relevant = (
-        np.ones(len(search.model.steps), bool)
-        if search.reduction is not None
-        else tables.is_protocol.array > 0
-    )
-    reversible = reversible_owners(
-        slot_changes(tables, is_relevant), len(tables.reactions.items), len(tables.values)
-    )
-    is_irrelevant = np.ones(len(reversible), bool)
-    is_irrelevant[
-        [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
-    ] = False
-    reversible[is_irrelevant] = False
+    if search.reduction is None:  # only the edges of protocol steps are recorded
+        is_relevant = tables.is_protocol.array > 0
+    else:
+        is_relevant = np.ones(len(search.model.steps), bool)
+    changes = slot_changes(tables, is_relevant)
+    can_be_undone = reversible_owners(changes, len(tables.reactions.items), len(tables.values))
+    relevant = [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
+    reversible = np.zeros_like(can_be_undone)
+    reversible[relevant] = can_be_undone[relevant]
     return reversible
 
 
@@ -210,10 +234,8 @@ def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8)
 
     `degree` and `edges` are the adjacency lists of consecutive states, from state `first` on.
     """
-    source, target, labels = (
-        np.empty(len(edges), np.uint32),
-        np.empty(len(edges), np.uint32),
-        np.empty(len(edges), np.uint16),
-    )
+    source = np.empty(len(edges), np.uint32)
+    target = np.empty(len(edges), np.uint32)
+    labels = np.empty(len(edges), np.uint16)
     count = write_selected_edges(first, degree, edges, reaction, wanted, source, target, labels)
     return ReactionEdges(source[:count].copy(), target[:count].copy(), labels[:count].copy())

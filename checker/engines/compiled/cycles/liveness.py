@@ -25,8 +25,8 @@ def check_expanded(
     if recording is None or not count:
         return LivenessResult()
     rows = recording.rows() if recording.count == count else expand_again(search, recording, count)
-    values, edges = search.tables.values, recording.edges()
-    graph = ArrayGraph(model, values, rows, edges, search.depth, search.path)
+    edges = recording.edges()
+    graph = ArrayGraph(model, search.tables.values, rows, edges, search.depth, search.path)
     return check_liveness(graph, is_constrained)
 
 
@@ -38,6 +38,7 @@ def expand_again(search: BatchExpander, recording: RecordedGraph, count: int) ->
         batch = states.part(first, first + search.memory.batch)
         search.expand(batch, np.ones(len(batch), np.uint8))
         _, indices = search.candidates.by_row(len(batch))
+        # As a signed number, UNKNOWN is -1: outside the graph.
         target = look_up_targets(search, len(batch))[indices].view(np.int32)
         recording.add_edges(len(batch), search.candidates, target, search.candidates.step[indices])
     return states.rows

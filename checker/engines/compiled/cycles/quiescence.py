@@ -23,7 +23,8 @@ class QuiescenceChecker:
     """Counts quiescent states and records the first violation of each property checked there."""
 
     def __init__(self, model: Model) -> None:
-        self.model, self.states = model, 0
+        self.model = model
+        self.states = 0  # that are quiescent
         self.expanded = 0  # states whose successors are all known
         self.bounded = False  # whether the state constraint has pruned a step
         # The first violating state, by property name.
@@ -40,11 +41,10 @@ class QuiescenceChecker:
         terminal = quiescent[enabled_flags[quiescent] & IS_FAIR == 0]
         self.expanded += len(batch)
         self.states += len(quiescent)
+        checked_in = {PropertyKind.QUIESCENT: quiescent, PropertyKind.RUN: terminal}
         required_failed = False
         for prop in self.model.properties:
-            indices = {PropertyKind.QUIESCENT: quiescent, PropertyKind.RUN: terminal}.get(
-                prop.kind, ()
-            )
+            indices = checked_in.get(prop.kind, ())
             if len(indices) and prop.name not in self.violations:
                 rows = batch.rows[indices]
                 failures = [np.flatnonzero(predicates.failing(p, rows)) for p in prop.predicates]

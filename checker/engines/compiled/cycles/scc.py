@@ -55,7 +55,8 @@ def trim(graph: BlockGraph, alive: U8) -> Integers:
 
     On large graphs, trimming stops once a pass removes less than a fifth of the states.
     """
-    has_self_loop, has_extra_edges = np.zeros(len(alive), np.uint8), np.zeros(len(alive), np.uint8)
+    has_self_loop = np.zeros(len(alive), np.uint8)
+    has_extra_edges = np.zeros(len(alive), np.uint8)
     has_extra_edges[graph.source] = 1
     looping = graph.source[graph.source == graph.target]
     has_self_loop[looping] = alive[looping]
@@ -95,10 +96,11 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
     if (source[1:] < source[:-1]).any():
         order = np.argsort(source, kind="stable")
         source, target = source[order], target[order]
-    position, states = np.zeros(len(alive), np.int32), np.empty(len(source), np.int64)
-    states = states[: list_sources(source, alive, position, states)]
+    position = np.zeros(len(alive), np.int32)
+    states = np.empty(len(source), np.int64)
+    count = list_sources(source, alive, position, states)
     source, target, _ = induced_edges(source, target, position)  # a sink is on no cycle
-    return _cyclic(states, source, target)
+    return _cyclic(states[:count], source, target)
 
 
 def induced_edges(source: Integers, target: Integers, position: Integers) -> tuple[I32, I32, U32]:
@@ -106,13 +108,11 @@ def induced_edges(source: Integers, target: Integers, position: Integers) -> tup
 
     Returns their endpoints as 0-based positions, and their indices in the input.
     """
-    buffers = (
-        np.empty(len(source), np.int32),
-        np.empty(len(source), np.int32),
-        np.empty(len(source), np.uint32),
-    )
-    count = write_induced_edges(source, target, position, *buffers)
-    return buffers[0][:count], buffers[1][:count], buffers[2][:count]
+    new_source = np.empty(len(source), np.int32)
+    new_target = np.empty(len(source), np.int32)
+    indices = np.empty(len(source), np.uint32)
+    count = write_induced_edges(source, target, position, new_source, new_target, indices)
+    return new_source[:count], new_target[:count], indices[:count]
 
 
 def _cyclic(states: Integers, source: Integers, target: Integers) -> CyclicStates:
@@ -138,7 +138,8 @@ def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> t
     """Return the edges between `states` as indices into that array, sorted by source."""
     position = np.full(state_count, -1, np.int32)
     position[states] = np.arange(len(states))
-    sources, targets = [np.empty(0, np.int32)], [np.empty(0, np.int32)]
+    sources = [np.empty(0, np.int32)]
+    targets = [np.empty(0, np.int32)]
     for block in graph.blocks(False):
         lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
         local_ids = states[lo:hi] - block.first
@@ -153,10 +154,8 @@ def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> t
     if not len(graph.source):
         return source, target
     extra = (position[graph.source] >= 0) & (position[graph.target] >= 0)
-    source, target = (
-        np.concatenate([source, position[graph.source[extra]]]),
-        np.concatenate([target, position[graph.target[extra]]]),
-    )
+    source = np.concatenate([source, position[graph.source[extra]]])
+    target = np.concatenate([target, position[graph.target[extra]]])
     order = np.argsort(source, kind="stable")
     return source[order], target[order]
 
@@ -171,16 +170,19 @@ def components_among(offsets: Integers, target: I32, states: Integers) -> I64:
 
     The graph is in compressed sparse rows. A target may be one past the last state.
     """
-    label, scratch = np.zeros(len(offsets), np.int64), np.zeros((4, len(offsets)), np.int32)
+    label = np.zeros(len(offsets), np.int64)
+    scratch = np.zeros((4, len(offsets)), np.int32)
     scratch[0] = 1  # the other states count as visited and finished
-    label[states], scratch[0, states] = -1, 0
+    scratch[0, states] = 0
+    label[states] = -1
     find_components(offsets, offsets.copy(), target, label, scratch)
     return label[states]
 
 
 def components(source: Integers, target: Integers, states: int) -> I64:
     """Return the SCC id of each state. The edges must be sorted by source."""
-    offsets, label = np.zeros(states + 1, np.int64), np.full(states, -1)
+    label = np.full(states, -1)
+    offsets = np.zeros(states + 1, np.int64)
     np.cumsum(np.bincount(source, minlength=states), out=offsets[1:])
     find_components(offsets, offsets.copy(), target, label, np.zeros((4, states), np.int32))
     return label

@@ -48,37 +48,33 @@ class Cycles(NamedTuple):
 
 
 def no_cycles() -> Cycles:
-    return Cycles(0, 0, LivenessResult())
+    return Cycles(unfair=0, waiting=0, liveness=LivenessResult())
 
 
 def check_termination(search: BatchExpander) -> Cycles:
     """Check termination: look for a fair cycle of protocol (not environment) steps."""
-    model, tables, alive = search.model, search.tables, np.ones(len(search.degree), np.uint8)
+    alive = np.ones(len(search.degree), np.uint8)
     candidates = cycle_candidates.candidate_edges(search) if search.reduction is None else None
-    cyclic = (
-        scc.trim(search.graph(), alive)
-        if candidates is None
-        else scc.on_cycles_of_edges(candidates.source, candidates.target, alive).states
-    )
+    if candidates is None:
+        cyclic = scc.trim(search.graph(), alive)
+    else:
+        cyclic = scc.on_cycles_of_edges(candidates.source, candidates.target, alive).states
     if not len(cyclic):
         return no_cycles()
     rebuilt = rebuild(search, cyclic)
-    rows = rebuilt.rows
-    has_reactions = candidates is not None and not (candidates.reaction == UNKNOWN_REACTION).any()
-    edges = (
-        edges_from_reactions(search, cyclic, rebuilt, candidates)
-        if candidates is not None and has_reactions
-        else protocol_edges(search, cyclic, rebuilt)
-    )
-    spent, busy = budget_spent(search, rows), tables.busy.array
+    # An edge's reaction tells its step, which saves expanding the states again.
+    if candidates is not None and not (candidates.reaction == UNKNOWN_REACTION).any():
+        edges = edges_from_reactions(search, cyclic, rebuilt, candidates)
+    else:
+        edges = protocol_edges(search, cyclic, rebuilt)
     return classify_cycles(
-        model,
+        search.model,
         edges,
-        spent,
-        rows,
-        busy,
-        lambda i: search.depth(int(cyclic[i])),
-        lambda i: search.path(int(cyclic[i])),
+        spent=budget_spent(search, rebuilt.rows),
+        rows=rebuilt.rows,
+        busy=search.tables.busy.array,
+        depth=lambda i: search.depth(int(cyclic[i])),
+        path=lambda i: search.path(int(cyclic[i])),
     )
 
 
@@ -102,12 +98,16 @@ def classify_cycles(
     if model.unfair_slots:
         busy = busy.copy()
         busy[rows[:, sorted(model.unfair_slots)]] = 0
-    (label, count), slots = components(edges, spent), rows.shape[1]
+    label, count = components(edges, spent)
+    slots = rows.shape[1]
     serves = np.array(
         [-1 if step.serves is None or step.serves >= slots else step.serves for step in model.steps]
     )
-    always_busy, served = np.ones((count, slots), np.uint8), np.zeros((count, slots), np.uint8)
-    first, fair = np.empty(count, np.int64), np.ones(count, bool)
+    # An SCC is fair unless some slot is busy in all its states and served by none of its edges.
+    always_busy = np.ones((count, slots), np.uint8)
+    served = np.zeros((count, slots), np.uint8)
+    first = np.empty(count, np.int64)  # its least state
+    fair = np.ones(count, bool)
     mark_fair_sccs(
         label,
         edges.source,
@@ -122,15 +122,20 @@ def classify_cycles(
         fair,
     )
     is_spent = spent[first]
-    liveness, on_cycle = LivenessResult(), label >= 0
+    on_cycle = label >= 0
+    liveness = LivenessResult()
     if any(prop.kind is PropertyKind.RUN for prop in model.properties) and (on_cycle & spent).any():
         liveness = check_liveness(subgraph(model, edges, on_cycle & spent, rows, depth, path))
     is_waiting = ~is_spent & fair
-    state, step = edges.enabled(np.flatnonzero(on_cycle)[is_waiting[label[on_cycle]]])
+    # Of the fair SCCs with moves left, drop those in which a move is enabled.
+    maybe_waiting = np.flatnonzero(on_cycle)[is_waiting[label[on_cycle]]]
+    state, step = edges.enabled(maybe_waiting)
     is_move = np.array([step.kind is StepKind.ENVIRONMENT for step in model.steps])
     is_waiting[label[state[is_move[step]]]] = False
     return Cycles(
-        int(np.count_nonzero(is_spent & ~fair)), int(np.count_nonzero(is_waiting)), liveness
+        unfair=int(np.count_nonzero(is_spent & ~fair)),
+        waiting=int(np.count_nonzero(is_waiting)),
+        liveness=liveness,
     )
 
 
@@ -170,12 +175,10 @@ def edges_from_reactions(
 
     Endpoints are indices into `states`, whose vectors are in `rebuilt`.
     """
-    position, steps = (
-        np.zeros(search.states, np.int32),
-        np.zeros(len(search.tables.reactions.items), np.uint16),
-    )
+    position = np.zeros(search.states, np.int32)
     position[states] = np.arange(1, len(states) + 1)
     source, target, indices = scc.induced_edges(candidates.source, candidates.target, position)
+    steps = np.zeros(len(search.tables.reactions.items), np.uint16)  # by reaction
     for reaction, (step, _, _) in search.tables.operands.items():
         steps[reaction] = step
     return ProtocolEdges(
@@ -186,8 +189,9 @@ def edges_from_reactions(
 def protocol_edges(search: BatchExpander, states: Integers, rebuilt: Chunk) -> ProtocolEdges:
     """Re-expand `states`; return the protocol edges between them, as indices into that array."""
     is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
-    position, batches = np.full(search.states, -1, np.int32), []
+    position = np.full(search.states, -1, np.int32)
     position[states] = np.arange(len(states))
+    batches = []
     for row, step, target in successors(search, states, rebuilt):
         edges = (
             np.empty(len(row), np.int32),
@@ -204,7 +208,8 @@ def enabled_steps(
     search: BatchExpander, rebuilt: Chunk, states: Integers
 ) -> tuple[Integers, Integers]:
     """Return the state and the step of each step that is enabled in `states`."""
-    sources, steps = [states[:0]], [np.empty(0, np.uint16)]
+    sources = [states[:0]]
+    steps = [np.empty(0, np.uint16)]
     for first in range(0, len(states), search.memory.batch):
         batch = states[first : first + search.memory.batch]
         search.expand(select_states(rebuilt, batch), np.ones(len(batch), np.uint8))
@@ -219,15 +224,11 @@ def budget_spent(search: BatchExpander, rows: StateVectors) -> Mask:
     group: Integers = np.zeros(len(rows), np.int64)  # rows with equal budgets share a group
     for slot in search.model.budget:
         group = dense_ranks(group * len(search.tables.values) + rows[:, slot])
-    first = np.zeros(group.max(initial=0) + 1, np.int64)
-    first[group] = np.arange(len(rows))
-    return np.array(
-        [
-            search.model.spent(search.tables.state(values))
-            for values in rows[first][:, search.model.budget].tolist()
-        ],
-        bool,
-    )[group]
+    representative = np.zeros(group.max(initial=0) + 1, np.int64)  # by group: one of its rows
+    representative[group] = np.arange(len(rows))
+    budgets = rows[representative][:, search.model.budget].tolist()
+    is_spent = [search.model.spent(search.tables.state(budget)) for budget in budgets]
+    return np.array(is_spent, bool)[group]
 
 
 def dense_ranks(values: Integers) -> Integers:

@@ -65,48 +65,37 @@ class Reduction:
 
     def __init__(self, model: Model) -> None:
         self.model = model
-        steps, slots = range(len(model.steps)), range(len(model.layout.slots))
         self.accesses = [slot_access(model, step) for step in model.steps]
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
-        changers = (
-            mask(len(steps), (j for j in steps if self.slot in self.accesses[j].changes))
-            if self.slot >= 0
-            else mask(len(steps), ())
-        )
+        changers = [j for j, access in enumerate(self.accesses) if self.slot in access.changes]
         self.commutes: Commutes = cache(  # reused for every variant
             lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
         )
         conflicts, enablers = relations(model, self.accesses, self.commutes)
         self.variant_by_value = np.full(64, -1, np.int32)
+        serves = [
+            -1 if step.serves is None or step.serves in model.unfair_slots else step.serves
+            for step in model.steps
+        ]
         self.arrays = StubbornArrays(
-            conflicts[None],
-            enablers[None],
-            np.array(
-                [
-                    mask(
-                        len(steps),
-                        (
-                            j
-                            for j in steps
-                            if may_drain(model, model.steps[j], self.accesses[j], slot)
-                        ),
-                    )
-                    for slot in slots
-                ]
-            ),
-            np.array(
-                [
-                    -1 if step.serves is None or step.serves in model.unfair_slots else step.serves
-                    for step in model.steps
-                ],
-                np.int32,
-            ),
-            np.array([step.kind.is_node_step for step in model.steps], np.uint8),
-            self.slot,
-            changers,
-            self.variant_by_value,
+            conflicts=conflicts[np.newaxis],
+            enablers=enablers[np.newaxis],
+            drainers=np.array([self._drainers(slot) for slot in range(len(model.layout.slots))]),
+            serves=np.array(serves, np.int32),
+            is_protocol=np.array([step.kind.is_node_step for step in model.steps], np.uint8),
+            narrowing_slot=self.slot,
+            changers=mask(len(model.steps), changers),
+            variant_by_value=self.variant_by_value,
         )
+
+    def _drainers(self, slot: Slot) -> Masks:
+        """Return the steps that serve `slot` or may make it idle."""
+        steps = self.model.steps
+        members = [
+            j for j, step in enumerate(steps) if may_drain(self.model, step, self.accesses[j], slot)
+        ]
+        return mask(len(steps), members)
 
     def add_variant(self, value_id: int, value: Value) -> None:
         """Compute sharper stubborn-set relations for one value of the variable that limits sends.
@@ -121,29 +110,34 @@ class Reduction:
         self.variant_by_value[value_id] = count if count < MAX_VARIANTS else 0
         self.arrays = self.arrays._replace(variant_by_value=self.variant_by_value)
         if count < MAX_VARIANTS:
-            narrow, bounds = [*self.accesses], self.model.hints.append_bounds
+            narrow = [*self.accesses]
+            bounds = self.model.hints.append_bounds
             for i, step in enumerate(self.model.steps):
                 if (step.action, step.arguments) in bounds:
-                    sends = bounds[step.action, step.arguments][1](value)
-                    narrow[i] = narrow[i]._replace(appends=narrow[i].appends & sends)
+                    _, bound = bounds[step.action, step.arguments]
+                    narrow[i] = narrow[i]._replace(appends=narrow[i].appends & bound(value))
             conflicts, enablers = relations(self.model, narrow, self.commutes)
             self.arrays = self.arrays._replace(
-                conflicts=np.concatenate([self.arrays.conflicts, conflicts[None]]),
-                enablers=np.concatenate([self.arrays.enablers, enablers[None]]),
+                conflicts=np.concatenate([self.arrays.conflicts, conflicts[np.newaxis]]),
+                enablers=np.concatenate([self.arrays.enablers, enablers[np.newaxis]]),
             )
 
 
 def relations(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> tuple[Masks, Masks]:
-    """Return the stubborn-set relations, as bit masks over the steps.
+    """Return the conflicts and the necessary enabling sets, as bit masks over the steps."""
+    return conflict_masks(model, accesses, commutes), enabler_masks(model, accesses, commutes)
 
-    For each step: those that conflict with it and, per reason to be disabled, those that may enable
-    it.
+
+def conflict_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> Masks:
+    """Return, for each step, the steps that conflict with it.
+
+    Two steps conflict if an invariant could observe their order, or if they change a common slot
+    on which they do not commute.
     """
-    steps, changed, predicates = (
-        range(len(model.steps)),
-        [access.changes for access in accesses],
-        visible_predicates(model),
-    )
+    steps = range(len(model.steps))
+    changed = [access.changes for access in accesses]
+    predicates = visible_predicates(model)
+    # By step and predicate: the slots through which the step may affect it.
     visible_slots = [
         {
             k: observed
@@ -163,9 +157,15 @@ def relations(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> t
             ):
                 conflicts[i].append(j)
                 conflicts[j].append(i)
+    return np.array([mask(len(steps), others) for others in conflicts])
+
+
+def enabler_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> Masks:
+    """Return, for each step and each reason to be disabled, the steps that may enable it."""
+    steps = range(len(model.steps))
     changers: dict[Slot, list[int]] = {}
     for i in steps:
-        for slot in changed[i]:
+        for slot in accesses[i].changes:
             changers.setdefault(slot, []).append(i)
 
     def enablers(i: int, slots: Iterable[Slot]) -> Masks:
@@ -175,13 +175,15 @@ def relations(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> t
 
     enabling_sets = np.zeros((len(steps), REASON_COUNT, mask_words(len(steps))), np.uint64)
     for i in steps:
-        step, access = model.steps[i], accesses[i]
+        cost = model.steps[i].cost
+        budget_slots = () if cost is None else (cost[0],)
+        access = accesses[i]
         enabling_sets[i, NO_FOOTPRINT] = enablers(i, access.selects)
-        enabling_sets[i, GUARD_FALSE] = enablers(i, () if step.cost is None else step.cost[:1])
+        enabling_sets[i, GUARD_FALSE] = enablers(i, budget_slots)
         senders = mask(len(steps), (j for slot in access.takes for j in changers.get(slot, ())))
         enabling_sets[i, OTHER_REASON] = enablers(i, access.writes) | senders
         enabling_sets[i, CHANNEL_EMPTY] = senders
-    return np.array([mask(len(steps), others) for others in conflicts]), enabling_sets
+    return enabling_sets
 
 
 def mask_words(steps: int) -> int:
@@ -194,16 +196,22 @@ def mask(steps: int, members: Iterable[int]) -> Masks:
     bits = 0
     for member in members:
         bits |= 1 << member
-    return np.array([bits >> 64 * w & (1 << 64) - 1 for w in range(mask_words(steps))], np.uint64)
+    words = [(bits >> (64 * w)) % 2**64 for w in range(mask_words(steps))]
+    return np.array(words, np.uint64)
 
 
 def slot_access(model: Model, step: Step) -> SlotAccess:
     """Return the state variables that a step may receive from, write or append to."""
-    takes = frozenset(() if step.footprint.takes is None else (step.footprint.takes,))
-    writes = {*step.footprint.reads, *(() if step.cost is None else (step.cost[0],))}
-    selects = model.hints.dynamic_footprints.get((step.action, step.arguments), ())[:1]
+    footprint = step.footprint
+    writes = set(footprint.reads)  # a step may write whatever it reads
+    if step.cost is not None:
+        writes.add(step.cost[0])
+    dynamic = model.hints.dynamic_footprints.get((step.action, step.arguments))
     return SlotAccess(
-        takes, frozenset(writes), frozenset(step.footprint.appends), frozenset(selects)
+        takes=frozenset(() if footprint.takes is None else (footprint.takes,)),
+        writes=frozenset(writes),
+        appends=frozenset(footprint.appends),
+        selects=frozenset(() if dynamic is None else (dynamic[0],)),
     )
 
 
@@ -244,9 +252,8 @@ def visible_predicates(model: Model) -> list[Predicate]:
 
 def observed_slots(predicate: Predicate, access: SlotAccess) -> frozenset[Slot]:
     """Return the slots through which a step may change the predicate's result."""
-    return (
-        access.takes | access.writes | (access.appends.difference(predicate.ignores_appends))
-    ).intersection(predicate.reads)
+    visible_appends = access.appends.difference(predicate.ignores_appends)
+    return (access.takes | access.writes | visible_appends).intersection(predicate.reads)
 
 
 def may_drain(model: Model, step: Step, access: SlotAccess, slot: Slot) -> bool:

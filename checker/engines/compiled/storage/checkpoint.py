@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
+from itertools import pairwise
 from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any
@@ -90,11 +91,9 @@ class Checkpoint(Manifest):
                 raise CheckpointError(
                     f"{self.folder / f'{name}.bin'}: damaged; start again in another folder"
                 )
-        search.initial, search.levels, search.has_edge_reactions = (
-            manifest["initial"],
-            manifest["levels"],
-            False,
-        )
+        search.initial = manifest["initial"]
+        search.levels = manifest["levels"]
+        search.has_edge_reactions = False
         search.reexpanded = [
             (np.array(source, np.int64), np.array(target, np.int64))
             for source, target in manifest["besides"]
@@ -102,21 +101,19 @@ class Checkpoint(Manifest):
         try:
             restore_states(search, manifest["states"], observe)
         except ReconstructionError:
-            search.digest = -1
+            search.digest = -1  # matches no stored digest
         if search.digest != int(manifest["digest"], 16):
             raise CheckpointError(
                 f"{self.folder}: the stored steps no longer reach the same states, so the model"
                 " has changed or the checkpoint is damaged; start again in another folder"
             )
-        search.quiescent, search.fired = (
-            manifest["quiescent"],
-            np.array(manifest["fired"], np.int64),
-        )
+        search.quiescent = manifest["quiescent"]
+        search.fired = np.array(manifest["fired"], np.int64)
         if search.quiescence is not None:
             search.quiescence.states, search.quiescence.violations = manifest["at rest"]
             search.quiescence.expanded, search.quiescence.bounded = manifest["extent"]
-        for prop, hit in manifest["found"]:
-            search.violations[prop] = (hit[0], hit[1])
+        for prop, (state, check) in manifest["found"]:
+            search.violations[prop] = (state, check)
             search.active[prop] = 0
 
     # ---- saving ----------------------------------------------------------------------------------
@@ -124,10 +121,9 @@ class Checkpoint(Manifest):
     def save(self, search: BatchExpander) -> None:
         """Flush the logs and write the manifest, between two BFS levels. Raises StoreError."""
         now = monotonic()
-        should_sync, self._synced = (
-            now - self._synced > SYNC_INTERVAL,
-            now if now - self._synced > SYNC_INTERVAL else self._synced,
-        )
+        should_sync = now - self._synced > SYNC_INTERVAL
+        if should_sync:
+            self._synced = now
         for log in search.logs.values():
             log.flush()
             if should_sync and log.file is not None:
@@ -141,7 +137,7 @@ class Checkpoint(Manifest):
             "initial": search.initial,
             "fired": search.fired.tolist(),
             "found": sorted(search.violations.items()),
-            "extent": search.quiescence and (search.quiescence.expanded, search.quiescence.bounded),
+            "extent": None if quiescence is None else [quiescence.expanded, quiescence.bounded],
             "at rest": None if quiescence is None else [quiescence.states, quiescence.violations],
             "besides": [(source.tolist(), target.tolist()) for source, target in search.reexpanded],
             "logs": {name: (len(log), log.checksum) for name, log in search.logs.items()},
@@ -149,7 +145,7 @@ class Checkpoint(Manifest):
         }
         if self.observations is not None:  # the guards of class nodes must pass before saving
             body["observations"] = self.observations.collect()
-        self.write(body, should_sync)
+        self.write(body, durable=should_sync)
 
 
 def restore_states(
@@ -159,12 +155,9 @@ def restore_states(
     first = chunk_from_rows(search, initial_rows(search))
     mark_visited(search, first)
     level: list[Chunk | SpilledChunk] = [first]
-    for depth in range(1, len(search.levels)):
-        lo, hi = (
-            search.levels[depth],
-            search.levels[depth + 1] if depth + 1 < len(search.levels) else states,
-        )
-        before, search.frontier = level, []
+    for depth, (lo, hi) in enumerate(pairwise([*search.levels[1:], states]), 1):
+        before = level
+        search.frontier = []
         # This level holds the successors of states re-expanded for the cycle proviso.
         if lo < hi and int(search.parent.read(lo, lo + 1)[0]) < search.levels[depth - 1]:
             parent_ids = np.unique(search.parent.read(lo, hi))
@@ -172,10 +165,10 @@ def restore_states(
         else:
             while before:
                 parents = before.pop(0).fetch()
-                parent_ids = np.arange(parents.first, parents.first + len(parents), dtype=np.uint32)
-                end = lo + int(
-                    np.searchsorted(search.parent.read(lo, hi), parents.first + len(parents))
-                )
+                parents_end = parents.first + len(parents)
+                parent_ids = np.arange(parents.first, parents_end, dtype=np.uint32)
+                # A level is sorted by parent, so the children of this chunk come next.
+                end = lo + int(np.searchsorted(search.parent.read(lo, hi), parents_end))
                 restore_children(search, parents, parent_ids, lo, end)
                 lo = end
                 if observe is not None:
@@ -196,8 +189,8 @@ def restore_children(
         states = rebuild_children(
             search,
             parents,
-            np.searchsorted(parent_ids, search.parent.read(start, end)),
-            search.arrival.read(start, end),
+            origin=np.searchsorted(parent_ids, search.parent.read(start, end)),
+            steps=search.arrival.read(start, end),
         )
         states.first = start
         mark_visited(search, states)
@@ -208,12 +201,10 @@ def restore_children(
 def mark_visited(search: BatchExpander, states: Chunk) -> None:
     """Insert states into the visited set. Raises ReconstructionError on a duplicate."""
     n = len(states)
-    candidates = search.reserve_candidates(n, 1, 1)
-    candidates.fingerprints[:n], candidates.start[:n], candidates.size[:n] = (
-        states.fingerprints,
-        np.arange(n),
-        1,
-    )
+    candidates = search.reserve_candidates(n, ranges=1, per_row=1)
+    candidates.fingerprints[:n] = states.fingerprints
+    candidates.start[:n] = np.arange(n)
+    candidates.size[:n] = 1
     if search.visited.insert(candidates, n, search.split(n), search.states) < n:
         raise ReconstructionError
     search.update_digest(states.fingerprints)

@@ -31,12 +31,15 @@ class Manifest:
     owner_description = "--engine tabled and this version"
 
     def __init__(self, folder: Path, about: Mapping[str, Any], resume: bool = False) -> None:
-        self.folder, self.about, self.resume = folder, json.loads(json.dumps(about)), resume
+        self.folder = folder
+        self.about = json.loads(json.dumps(about))  # in the form in which a stored one is read
+        self.resume = resume
 
     def prepare(self) -> None:
         """Create the folder and verify that it is writable. Raises OSError or StoreError."""
         self.folder.mkdir(parents=True, exist_ok=True)
-        (probe := self.folder / f".{MANIFEST}.new").write_bytes(b"")
+        probe = self.folder / f".{MANIFEST}.new"
+        probe.write_bytes(b"")
         probe.unlink()
 
     def begin(self) -> dict[str, Any] | None:
@@ -67,10 +70,13 @@ class Manifest:
                     f" {self.format_name!r}, got {marker!r}; use the engine that wrote it or"
                     " another folder"
                 )
-            logs = [
-                file.name for file in self.folder.glob("*.bin") if file.stem in body.get("logs", ())
-            ]
-            files = [*(logs if "logs" in body else FOLDERS), MANIFEST]
+            if "logs" in body:
+                data = [
+                    file.name for file in self.folder.glob("*.bin") if file.stem in body["logs"]
+                ]
+            else:
+                data = [*FOLDERS]
+            files = [*data, MANIFEST]
             is_reusable = reuse_or_archive(
                 self.folder, stored, self.about, kind="checkpoint", files=files, resume=self.resume
             )

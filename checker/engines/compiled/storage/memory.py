@@ -1,4 +1,9 @@
-"""Enforce the memory limit by spilling the logs, then the frontier, then the visited set."""
+"""Enforce the memory limit by spilling the logs, then the frontier, then the visited set.
+
+That is the order of increasing cost: the logs are read only after the search and the frontier
+once, but every batch must load each spilled shard. Interned values and memo tables cannot spill,
+so the search stops if they alone reach the limit.
+"""
 
 from __future__ import annotations
 
@@ -42,12 +47,10 @@ class MemoryManager:
     """Keeps the process under an optional limit in bytes, and chooses the batch size."""
 
     def __init__(self, limit: int | None, workers: int) -> None:
-        self.limit, self.batch, self.baseline, self.is_disk_full = (
-            limit,
-            BATCH_ROWS * workers,
-            0,
-            False,
-        )
+        self.limit = limit
+        self.batch = BATCH_ROWS * workers
+        self.baseline = 0  # bytes resident before the search
+        self.is_disk_full = False
         self.movable = 0  # bytes in memory that can move to files, as of the last batch
         self.pinned = 0  # all other bytes: interned values, memoized steps and the interpreter
         if limit is None:
@@ -57,16 +60,16 @@ class MemoryManager:
         self.baseline = resident()
         if not self.baseline:
             raise EngineSetupError("--max-memory cannot measure memory here; use --max-states")
-        minimum = self.baseline + TABLE_RESERVE + BYTES_PER_BATCH_ROW * (self.batch // 8)
+        smallest_batch = self.batch // 8
+        minimum = self.baseline + TABLE_RESERVE + BYTES_PER_BATCH_ROW * smallest_batch
         if limit < minimum:
             raise MemoryLimitTooLow(
                 f"--max-memory: {limit >> 20} MiB is less than the search needs to start;"
                 f" allow at least {-(-minimum >> 20)} MiB"
             )
-        self.batch = max(
-            self.batch // 8,
-            min(self.batch, (limit - self.baseline - TABLE_RESERVE) // (4 * BYTES_PER_BATCH_ROW)),
-        )
+        # A batch may take a quarter of the spare memory.
+        affordable = (limit - self.baseline - TABLE_RESERVE) // (4 * BYTES_PER_BATCH_ROW)
+        self.batch = max(smallest_batch, min(self.batch, affordable))
 
     @property
     def movable_budget(self) -> int:
@@ -114,12 +117,9 @@ class MemoryManager:
         logs = [*search.logs.values(), search.edge_reactions]
         for log in logs:
             log.spill()
-        budget -= sum(log.bytes for log in logs) + sum(
-            shard.bytes for shard in search.visited.shards
-        )
-        if any(chunk.bytes for chunk in search.frontier) and sum(
-            chunk.bytes for chunk in search.frontier
-        ) > max(budget, 0):
+        budget -= sum(log.bytes for log in logs)
+        budget -= sum(shard.bytes for shard in search.visited.shards)
+        if sum(chunk.bytes for chunk in search.frontier) > max(budget, 0):
             file = anonymous_file(search.folder)
             search.frontier[:] = [
                 SpilledChunk(chunk, file) if isinstance(chunk, Chunk) else chunk

@@ -23,13 +23,15 @@ class RecordedGraph:
     """
 
     def __init__(self, model: Model) -> None:
-        self.model, self.max_bytes = model, MAX_MEMORY_SHARE * available()
+        self.model = model
+        self.max_bytes = MAX_MEMORY_SHARE * available()
         self.needs_effect = np.array([step.needs_effect for step in model.steps], bool)
         self.row_type: np.dtype[np.integer] = np.dtype(np.uint16)
         self.clear()
 
     def clear(self) -> None:
-        self.count, self._rows = 0, bytearray()
+        self.count = 0
+        self._rows = bytearray()
         self._edges = bytearray(), bytearray(), bytearray()  # degrees, targets and steps
 
     def record(self, batch: Chunk, candidates: Candidates, first_new: int) -> None:
@@ -40,7 +42,7 @@ class RecordedGraph:
         if batch.first != self.count or sum(map(len, (self._rows, *self._edges))) > self.max_bytes:
             self.clear()
             return
-        if batch.rows.itemsize > self.row_type.itemsize:
+        if batch.rows.itemsize > self.row_type.itemsize:  # value ids have outgrown 16 bits
             self._rows = bytearray(byte_view(self.rows().astype(batch.rows.dtype)))
             self.row_type = batch.rows.dtype
         self._rows += byte_view(np.ascontiguousarray(batch.rows, self.row_type))
@@ -61,7 +63,8 @@ class RecordedGraph:
         for index, rows in candidates.pruned.items():
             if len(rows := rows[rows < count]):
                 ends = np.cumsum(degree, dtype=np.int64)[rows]
-                target, step = np.insert(target, ends, -1), np.insert(step, ends, index)
+                target = np.insert(target, ends, -1)
+                step = np.insert(step, ends, index)
                 degree[rows] += 1
         columns: list[Integers] = [degree, target, step]
         for buffer, column in zip(self._edges, columns, strict=True):
@@ -85,16 +88,34 @@ class RecordedGraph:
 
 def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) -> tuple[I32, U16]:
     """Return the target and step of each transition of a batch's first `rows` states."""
-    start, size = candidates.start[:rows], candidates.size[:rows]
-    count, end = int(size.sum(dtype=np.int64)), int((start + size).max(initial=0))
-    target, step = np.empty(count, np.uint32), np.empty(count, np.uint16)
+    start = candidates.start[:rows]
+    size = candidates.size[:rows]
+    count = int(size.sum(dtype=np.int64))
+    target = np.empty(count, np.uint32)
+    step = np.empty(count, np.uint16)
+    all_steps = np.ones(len(model.steps), np.uint8)
+    # The kernel labels edges with their reactions. Passing steps in their place labels by step.
+    end = int((start + size).max(initial=0))
     labels = candidates.step[:end].astype(np.int32)
-    inputs = np.ones(len(model.steps), np.uint8), candidates.target, candidates.step, labels
-    outputs = np.empty(rows, np.uint16), target, step
+    degree = np.empty(rows, np.uint16)
     visited.write_edges(
-        *inputs, start, size, 0, rows, first_new, candidates.id_translation, *outputs
+        all_steps,
+        candidates.target,
+        candidates.step,
+        labels,
+        start,
+        size,
+        0,
+        rows,
+        first_new,
+        candidates.id_translation,
+        degree,
+        target,
+        step,
     )
     for origin, indices in candidates.outside:  # these became self-loops
-        positions: Integers = np.cumsum(size, dtype=np.int64) - size - start
-        target.view(np.int32)[positions[origin[origin < rows]] + indices[origin < rows]] = -1
+        # By row: what to add to a candidate's index to get that of its edge.
+        shift: Integers = np.cumsum(size, dtype=np.int64) - size - start
+        listed = origin < rows
+        target.view(np.int32)[shift[origin[listed]] + indices[listed]] = -1
     return target.view(np.int32), step

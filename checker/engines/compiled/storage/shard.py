@@ -14,21 +14,20 @@ from roamcheck.checker.engines.compiled.kernels.visited import ShardAddresses, r
 from .store import anonymous_file, read, write
 
 MAX_LOAD_FACTOR = 0.75
-# A shard doubles up to DOUBLING_LIMIT entries, and grows by half after that.
-INITIAL_SHARD_CAPACITY, DOUBLING_LIMIT = 1 << 9, 1 << 17
+INITIAL_SHARD_CAPACITY = 1 << 9
+DOUBLING_LIMIT = 1 << 17  # a shard doubles up to this many entries, and grows by half after that
+BUCKET_ENTRIES = 8  # their keys fill one cache line
 
 
 class Shard:
     """One shard of the visited set: an open-addressing table from fingerprints to state ids."""
 
     def __init__(self, width: int, folder: Path | None = None) -> None:
-        self.folder, self.width, self.count, self.capacity, self.is_spilled = (
-            folder,
-            width,
-            0,
-            INITIAL_SHARD_CAPACITY,
-            False,
-        )
+        self.folder = folder
+        self.width = width
+        self.count = 0
+        self.capacity = INITIAL_SHARD_CAPACITY
+        self.is_spilled = False
         self.data = self._allocate()
         self.file: BinaryIO | None = None
         # Table positions, and the state ids to write there.
@@ -66,11 +65,16 @@ class Shard:
 
     def grow(self) -> None:
         """Rehash into a larger table."""
-        before, old_data, capacity = shard_addresses([self]), self.data, self.capacity
-        self.capacity = capacity * 2 if capacity < DOUBLING_LIMIT else capacity * 3 // 16 * 8
+        before = shard_addresses([self])
+        old_data = self.data
+        capacity = self.capacity
+        if capacity < DOUBLING_LIMIT:
+            self.capacity = capacity * 2
+        else:
+            self.capacity = capacity * 3 // 2 // BUCKET_ENTRIES * BUCKET_ENTRIES
         try:
             # Count entries per bucket: a vector load right after a store to it is slow.
-            filled = np.zeros(self.capacity >> 3, np.uint8)
+            filled = np.zeros(self.capacity // BUCKET_ENTRIES, np.uint8)
             self.data = self._allocate()
         except MemoryError:
             self.capacity = capacity
@@ -81,16 +85,20 @@ class Shard:
     def spill(self, changed: bool = True) -> None:
         """Free the memory, first writing the shard if its file is stale. Raises StoreError."""
         if self.file is None:
-            self.file, changed = anonymous_file(self.folder), True
+            self.file = anonymous_file(self.folder)
+            changed = True
         if changed or self._is_dirty:
             write(self.file, 0, self.data)
-        self.data, self._is_dirty, self.is_spilled = self.data[:0].copy(), False, True
+        self.data = self.data[:0].copy()  # a view would keep the buffer alive
+        self._is_dirty = False
+        self.is_spilled = True
 
     def fetch(self) -> None:
         """Load the shard and apply the deferred ids. Raises StoreError."""
         assert self.file is not None
         self.data = read(self.file, 0, self._allocate())
-        self.is_spilled, self._is_dirty = False, bool(self._deferred_ids)
+        self.is_spilled = False
+        self._is_dirty = bool(self._deferred_ids)
         for positions, ids in self._deferred_ids:
             self.ids[positions] = ids
         self._deferred_ids = []
@@ -105,11 +113,9 @@ def shard_addresses(shards: list[Shard]) -> ShardAddresses:
     """Return the shards' addresses, valid until one of them grows, spills or is loaded."""
     keys = np.array([shard.address for shard in shards], np.uint64)
     capacity = np.array([0 if shard.is_spilled else shard.capacity for shard in shards], np.int64)
-    high_keys = keys + 8 * capacity.astype(np.uint64)
-    return ShardAddresses(
-        keys,
-        high_keys,
-        keys
-        + np.array([8 * shard.width for shard in shards], np.uint64) * capacity.astype(np.uint64),
-        capacity,
-    )
+    # A buffer holds one column for each word of the fingerprints, and then the ids.
+    column_bytes = 8 * capacity.astype(np.uint64)
+    widths = np.array([shard.width for shard in shards], np.uint64)
+    high_keys = keys + column_bytes
+    ids = keys + widths * column_bytes
+    return ShardAddresses(keys, high_keys, ids, capacity)

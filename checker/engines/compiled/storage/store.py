@@ -6,6 +6,7 @@ process ends.
 
 from __future__ import annotations
 
+import os
 import tempfile
 import zlib
 from collections.abc import Iterator
@@ -77,10 +78,14 @@ class SpillableLog:
     """
 
     def __init__(self, dtype: DTypeLike, folder: Path | None = None, block: int = 1 << 19) -> None:
-        self.dtype, self.folder, self.block_size = np.dtype(dtype), folder, block
+        self.dtype = np.dtype(dtype)
+        self.folder = folder
+        self.block_size = block
         # A spilled block is None.
         self.blocks: list[NDArray[Any] | None] = [np.empty(self.block_size, self.dtype)]
-        self.length = self.written = self.checksum = 0
+        self.length = 0
+        self.written = 0  # how many items are in the file
+        self.checksum = 0  # of those items
         self.file: BinaryIO | None = None
 
     def __len__(self) -> int:
@@ -89,28 +94,29 @@ class SpillableLog:
     @property
     def bytes(self) -> int:
         """The bytes in memory now."""
-        resident = sum(block is not None for block in self.blocks[:-1]) * self.block_size
-        return int(self.dtype.itemsize) * (
-            resident + self.length - self.block_size * (len(self.blocks) - 1)
-        )
+        full_blocks = sum(block is not None for block in self.blocks[:-1])
+        return int(self.dtype.itemsize) * (full_blocks * self.block_size + self._last_block_length)
+
+    @property
+    def _last_block_length(self) -> int:
+        return self.length - self.block_size * (len(self.blocks) - 1)
 
     def reserve(self, count: int) -> NDArray[Any]:
         """Return a buffer for `count` items, which must be the next argument of `extend`.
 
         The buffer is usually their final location, which saves a copy.
         """
-        offset = self.length - self.block_size * (len(self.blocks) - 1)
+        offset = self._last_block_length
         block = self.blocks[-1]
-        return (
-            block[offset : offset + count]
-            if block is not None and offset + count <= self.block_size
-            else np.empty(count, self.dtype)
-        )
+        if block is not None and offset + count <= self.block_size:
+            return block[offset : offset + count]
+        return np.empty(count, self.dtype)
 
     def extend(self, values: NDArray[Any]) -> None:
+        """Append `values`, starting new blocks as needed."""
         done = 0
         while done < len(values):
-            offset = self.length - self.block_size * (len(self.blocks) - 1)
+            offset = self._last_block_length
             if offset == self.block_size:
                 # takes no memory before it is written to
                 self.blocks.append(np.empty(self.block_size, self.dtype))
@@ -119,9 +125,8 @@ class SpillableLog:
             assert block is not None
             size = min(self.block_size - offset, len(values) - done)
             destination = block[offset : offset + size]
-            if (
-                destination.ctypes.data != values.ctypes.data
-            ):  # not written in place through `reserve`
+            is_in_place = destination.ctypes.data == values.ctypes.data  # see `reserve`
+            if not is_in_place:
                 destination[:] = values[done : done + size]
             self.length += size
             done += size
@@ -135,40 +140,36 @@ class SpillableLog:
         if block is not None:
             return block[lo:hi]
         assert self.file is not None
-        return read(
-            self.file,
-            (block_index * self.block_size + lo) * self.dtype.itemsize,
-            np.empty(hi - lo, self.dtype),
-        )
+        offset = (block_index * self.block_size + lo) * self.dtype.itemsize
+        return read(self.file, offset, np.empty(hi - lo, self.dtype))
+
+    def _join(self, parts: list[NDArray[Any]]) -> NDArray[Any]:
+        """Concatenate any number of arrays; a single one is not copied."""
+        return parts[0] if len(parts) == 1 else np.concatenate([np.empty(0, self.dtype), *parts])
 
     def __getitem__(self, index: int) -> int:
         return int(self._block(index // self.block_size)[index % self.block_size])
 
     def take(self, indices: Integers) -> NDArray[Any]:
         """Return the items at the sorted `indices`."""
-        ends = np.searchsorted(
-            indices, np.arange(self.block_size, self.length + self.block_size, self.block_size)
-        ).tolist()
+        block_ends = np.arange(self.block_size, self.length + self.block_size, self.block_size)
+        ends = np.searchsorted(indices, block_ends).tolist()  # of each block's part of `indices`
         arrays = [
             self._block(block_index)[indices[lo:hi] - block_index * self.block_size]
             for block_index, (lo, hi) in enumerate(pairwise([0, *ends]))
             if lo < hi
         ]
-        return arrays[0] if len(arrays) == 1 else np.concatenate([np.empty(0, self.dtype), *arrays])
+        return self._join(arrays)
 
     def read(self, lo: int, hi: int) -> NDArray[Any]:
         """Return the items [lo, hi), which the caller must not modify."""
-        block_indices = range(
-            lo // self.block_size,
-            (hi - 1) // self.block_size + 1 if hi > lo else lo // self.block_size,
-        )
-        parts = [
-            self._slice(
-                b, max(0, lo - b * self.block_size), min(self.block_size, hi - b * self.block_size)
-            )
-            for b in block_indices
-        ]
-        return parts[0] if len(parts) == 1 else np.concatenate([np.empty(0, self.dtype), *parts])
+        parts = []
+        while lo < hi:
+            block_index, offset = divmod(lo, self.block_size)
+            size = min(hi - lo, self.block_size - offset)
+            parts.append(self._slice(block_index, offset, offset + size))
+            lo += size
+        return self._join(parts)
 
     # ---- disk storage ----------------------------------------------------------------------------
 
@@ -177,16 +178,14 @@ class SpillableLog:
         if self.file is None:
             self.file = anonymous_file(self.folder)
         while self.written < self.length:
-            block_index = self.written // self.block_size
-            end = min(self.length, (block_index + 1) * self.block_size)
+            block_index, offset = divmod(self.written, self.block_size)
+            size = min(self.length - self.written, self.block_size - offset)
             block = self.blocks[block_index]
             assert block is not None
-            values = block[
-                self.written - block_index * self.block_size : end - block_index * self.block_size
-            ]
+            values = block[offset : offset + size]
             write(self.file, self.written * self.dtype.itemsize, values)
             self.checksum = zlib.crc32(byte_view(values), self.checksum)
-            self.written = end
+            self.written += size
 
     def spill(self) -> None:
         """Flush the log and free all blocks but the last. Raises StoreError."""
@@ -198,11 +197,8 @@ class SpillableLog:
         """Load `length` items and return whether they match `checksum`. Raises StoreError."""
         assert self.file is not None
         for lo in range(0, length, self.block_size):
-            values = read(
-                self.file,
-                lo * self.dtype.itemsize,
-                np.empty(min(self.block_size, length - lo), self.dtype),
-            )
+            size = min(self.block_size, length - lo)
+            values = read(self.file, lo * self.dtype.itemsize, np.empty(size, self.dtype))
             self.checksum = zlib.crc32(byte_view(values), self.checksum)
             self.extend(values)
         self.written = length
@@ -217,6 +213,18 @@ class Chunk:
     fingerprints: U64  # [state, word]
     busy: U16  # [state] how many slots are not idle
     first: int  # the id of the first state
+
+    @classmethod
+    def empty(
+        cls, count: int, *, slots: int, dtype: DTypeLike, width: int, first: int = 0
+    ) -> Chunk:
+        """Allocate `count` states for a kernel to fill in."""
+        return cls(
+            rows=np.empty((count, slots), dtype),
+            fingerprints=np.empty((count, width), np.uint64),
+            busy=np.empty(count, np.uint16),
+            first=first,
+        )
 
     def part(self, lo: int, hi: int) -> Chunk:
         """Return a view of the states [lo, hi)."""
@@ -251,25 +259,29 @@ class SpilledChunk:
     bytes = 0
 
     def __init__(self, chunk: Chunk, file: BinaryIO) -> None:
-        self.shapes = [
-            (array.shape, array.dtype) for array in (chunk.rows, chunk.fingerprints, chunk.busy)
-        ]
-        self.first, self.file = chunk.first, file
-        file.seek(0, 2)
+        arrays = (chunk.rows, chunk.fingerprints, chunk.busy)
+        self.shapes = [(array.shape, array.dtype) for array in arrays]
+        self.length = len(chunk)
+        self.first = chunk.first
+        self.file = file
+        file.seek(0, os.SEEK_END)
         self.offset = offset = file.tell()
-        for array in (chunk.rows, chunk.fingerprints, chunk.busy):
+        for array in arrays:
             write(file, offset, array)
             offset += array.nbytes
 
     def __len__(self) -> int:
-        return int(self.shapes[2][0][0])
+        return self.length
 
     def fetch(self) -> Chunk:
-        offset, arrays = self.offset, []
+        """Read the chunk back into memory."""
+        offset = self.offset
+        arrays = []
         for shape, dtype in self.shapes:
             arrays.append(read(self.file, offset, np.empty(shape, dtype)))
             offset += arrays[-1].nbytes
-        return Chunk(arrays[0], arrays[1], arrays[2], self.first)
+        rows, fingerprints, busy = arrays
+        return Chunk(rows, fingerprints, busy, self.first)
 
 
 def open_log_file(path: Path, new: bool) -> BinaryIO:

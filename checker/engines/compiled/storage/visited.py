@@ -1,4 +1,11 @@
-"""The visited set, which maps fingerprints to state ids. See `kernels/visited.py`."""
+"""The visited set, which maps fingerprints to state ids. See `kernels/visited.py`.
+
+New states must get their ids in the order of the batch's candidates. While all shards are in
+memory, one thread inserts in that order. Once shards have spilled, a batch is inserted in several
+passes, so that only one spilled shard is loaded at a time. A new state then first gets a
+*provisional* id, from the rank of its earliest candidate, and a last pass makes the ids
+consecutive.
+"""
 
 from __future__ import annotations
 
@@ -31,11 +38,9 @@ class VisitedSet:
         Raises StoreError.
         """
         spilled = [index for index, shard in enumerate(self.shards) if shard.is_spilled]
-        return (
-            self._insert_with_spills(candidates, rows, ranges, base, spilled)
-            if spilled
-            else self._insert_resident(candidates, rows, base)
-        )
+        if spilled:
+            return self._insert_with_spills(candidates, rows, ranges, base, spilled)
+        return self._insert_resident(candidates, rows, base)
 
     @property
     def is_resident(self) -> bool:
@@ -44,8 +49,9 @@ class VisitedSet:
 
     def _insert_resident(self, candidates: Candidates, rows: int, base: int) -> int:
         """Insert on one thread, which is less than half the work of a concurrent insertion."""
-        candidates.is_provisional, row, new_count = False, 0, 0
-        while row < rows:
+        candidates.is_provisional = False
+        row = new_count = 0
+        while row < rows:  # the kernel returns early when a shard is full
             vacancies = np.array([shard.vacancies for shard in self.shards])
             before = vacancies.copy()
             row, new_count = visited.insert(
@@ -62,13 +68,7 @@ class VisitedSet:
                 candidates.new,
                 candidates.origin,
             )
-            self.starmap(
-                Shard.grow,
-                [
-                    (self.shards[index],)
-                    for index in self._update_counts(before - vacancies, vacancies == 0)
-                ],
-            )
+            self._count_and_grow(additions=before - vacancies, full=vacancies == 0)
         return new_count
 
     def _insert_with_spills(
@@ -80,25 +80,20 @@ class VisitedSet:
         spilled: list[int],
     ) -> int:
         """Insert concurrently into the resident shards, then into each spilled shard in turn."""
-        candidates.is_provisional, size = True, candidates.size[:rows].astype(np.int64)
+        candidates.is_provisional = True
+        size = candidates.size[:rows].astype(np.int64)
         first_rank = np.cumsum(size) - size
-        counts = self._insert_into(
-            candidates,
-            ranges,
-            first_rank,
-            base,
-            [index for index in range(visited.SHARDS) if index not in spilled],
-        )
-        before = [shard.count for shard in self.shards]
+        resident = [index for index in range(visited.SHARDS) if index not in spilled]
+        counts = self._insert_into(candidates, ranges, first_rank, base, shard_ids=resident)
         for index in spilled:
-            self.shards[index].fetch()
-            counts += self._insert_into(candidates, ranges, first_rank, base, [index])
-            self.shards[index].spill(self.shards[index].count > before[index])
-        addresses, new_count, after = (
-            shard_addresses(self.shards),
-            int(counts.sum()),
-            np.cumsum(counts).tolist(),
-        )
+            shard = self.shards[index]
+            before = shard.count
+            shard.fetch()
+            counts += self._insert_into(candidates, ranges, first_rank, base, shard_ids=[index])
+            shard.spill(changed=shard.count > before)
+        addresses = shard_addresses(self.shards)
+        new_count = int(counts.sum())
+        new_before_range = (np.cumsum(counts) - counts).tolist()
         self.starmap(
             visited.assign_ids,
             [
@@ -118,9 +113,10 @@ class VisitedSet:
                     candidates.new,
                     candidates.origin,
                 )
-                for (lo, hi), count in zip(ranges, [0, *after], strict=False)
+                for (lo, hi), count in zip(ranges, new_before_range, strict=True)
             ],
         )
+        # The spilled shards still hold provisional ids. Correct them when they are next loaded.
         shard_of = candidates.fingerprints[candidates.new[:new_count], 0] >> visited.SHARD_SHIFT
         for index in spilled:
             added = np.flatnonzero(shard_of == index)
@@ -141,17 +137,15 @@ class VisitedSet:
 
         Provisional ids for the successors of state r start at `base + first_rank[r]`.
         """
-        selected, rehashed, row = (
-            np.zeros(visited.SHARDS, np.uint8),
-            np.zeros(visited.SHARDS, np.uint8),
-            [lo for lo, _ in ranges],
-        )
+        selected = np.zeros(visited.SHARDS, np.uint8)
         selected[shard_ids] = 1
+        rehashed = np.zeros(visited.SHARDS, np.uint8)
+        row = [lo for lo, _ in ranges]  # by task: the next one to insert
         while todo := [task for task, (_, hi) in enumerate(ranges) if row[task] < hi]:
-            addresses, before = (
-                shard_addresses(self.shards),
-                np.array([[shard.vacancies // len(todo) for shard in self.shards]] * len(todo)),
-            )
+            addresses = shard_addresses(self.shards)
+            # Each task gets an equal share of the vacancies, so they need no shared counter.
+            share = [shard.vacancies // len(todo) for shard in self.shards]
+            before = np.array([share] * len(todo))
             vacancies = before.copy()
             done = self.starmap(
                 visited.insert_concurrently,
@@ -175,12 +169,11 @@ class VisitedSet:
             )
             for task, reached in zip(todo, done, strict=True):
                 row[task] = reached
-            growing = self._update_counts(
-                (before - vacancies).sum(axis=0),
-                selected.astype(bool) & (vacancies == 0).any(axis=0),
+            grown = self._count_and_grow(
+                additions=(before - vacancies).sum(axis=0),
+                full=selected.astype(bool) & (vacancies == 0).any(axis=0),
             )
-            self.starmap(Shard.grow, [(self.shards[index],) for index in growing])
-            rehashed[growing] = 1
+            rehashed[grown] = 1
         addresses = shard_addresses(self.shards)
         if rehashed.any():
             self.starmap(
@@ -223,13 +216,16 @@ class VisitedSet:
             )
         )
 
-    def _update_counts(self, additions: I64, full: Mask) -> list[int]:
-        """Add to the shards' counts. If any is full, return the full and nearly full shards."""
-        for shard, added in zip(self.shards, additions.tolist(), strict=True):
+    def _count_and_grow(self, additions: I64, full: Mask) -> list[int]:
+        """Add to the shards' counts, grow the `full` ones, and return the indices of all that grew.
+
+        Shards fill at the same rate, so the nearly full ones grow too, in parallel with those.
+        """
+        growing = []
+        for index, (shard, added) in enumerate(zip(self.shards, additions.tolist(), strict=True)):
             shard.count += added
-        return [
-            index
-            for index, shard in enumerate(self.shards)
-            if full[index]
-            or (full.any() and not shard.is_spilled and 32 * shard.vacancies <= shard.count)
-        ]
+            is_nearly_full = not shard.is_spilled and 32 * shard.vacancies <= shard.count
+            if full[index] or (is_nearly_full and full.any()):
+                growing.append(index)
+        self.starmap(Shard.grow, [(self.shards[index],) for index in growing])
+        return growing

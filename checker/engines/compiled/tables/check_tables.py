@@ -1,5 +1,8 @@
 """Memo tables of the safety predicates, for the kernels in `kernels/predicates.py`.
 
+An invariant that held in a state's parent can fail only if the step changed a slot that it reads.
+Each reaction therefore lists the checks that it *triggers*, and only those are looked up.
+
 A *check* is a path through the lookup trie, with one value id per slot that it reads. Values that
 no multi-slot check can tell apart share their trie nodes and their bit in `LookupTrie.holds`.
 """
@@ -34,41 +37,45 @@ class CheckGroup(NamedTuple):
     reversed_node: int
 
 
+class AffectedChecks(NamedTuple):
+    """The invariants that read any slot of some set."""
+
+    leading_slots: list[Slot]  # those with which a lookup of a multi-slot check can start
+    several: list[tuple[int, tuple[Slot, ...]]]  # each multi-slot check, and the slots it reads
+    single: list[tuple[int, ...]]  # the single-slot checks, as rows of `CheckTables.triggered`
+
+
 class CheckTables:
     """The checks of one model. `add_value` must be called for each value id in turn."""
 
     def __init__(self, model: Model, values: list[Value], lookup: LookupTrie, lock: Lock) -> None:
-        self.values, self.lookup, self._lock = values, lookup, lock
-        self.table, self.triggered = Column(np.int32, 6), Column(np.int32, 5)
-        self.slots, self.members = Column(np.uint32), Column(np.int32)
-        self.may_violate, self.index_in_slot = Column(np.uint8), Column(np.int32)  # by value
+        self.values = values
+        self.lookup = lookup
+        self._lock = lock
+        # `TableArrays` documents these columns.
+        self.table = Column(np.int32, 6)  # by check
+        self.triggered = Column(np.int32, 5)
+        self.slots = Column(np.uint32)
+        self.members = Column(np.int32)
+        self.may_violate = Column(np.uint8)  # by value
+        self.index_in_slot = Column(np.int32)  # by value
         self.predicates: list[Predicate] = []  # by check
         self.by_kind: dict[PropertyKind, list[int]] = {kind: [] for kind in PropertyKind}
         # Predicates that may read any slot bypass the kernels: (check, property, predicate).
         self.lazy: list[tuple[int, int, Predicate]] = []
         self._memos = PredicateMemos(values)
         self._groups: list[CheckGroup] = []  # by check, followed by the bundles
-        # By set of changed slots: the slots that lookups can start with, the multi-slot checks and
-        # the single-slot checks.
-        self._checks_by_slots: dict[
-            SlotSet,
-            tuple[
-                list[Slot],
-                list[tuple[int, tuple[Slot, ...]]],
-                list[tuple[int, ...]],
-            ],
-        ] = {}
-        self._trigger_ranges: dict[
-            tuple[SlotSet, tuple[int | None, ...]], tuple[int, int, int]
-        ] = {}
+        self._affected: dict[SlotSet, AffectedChecks] = {}  # by set of changed slots
+        # The results of `trigger`: by changed slots, and the new values of the leading slots.
+        self._trigger_ranges: dict[tuple[SlotSet, tuple[int, ...]], tuple[int, int, int]] = {}
         self._invariants_by_slot: dict[Slot, list[int]] = {}
         self._single: list[list[Predicate]] = [[] for _ in model.layout.slots]  # on one slot
         self._constant: list[int] = []  # invariants that read no slot
         self._add_properties(model)
-        self.budget_check = self._add_check(
-            -1,
-            Predicate(model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None),
+        has_budget = Predicate(
+            model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None
         )
+        self.budget_check = self._add_check(prop=-1, predicate=has_budget)
         self._index_invariants()
         self._projections = common_projections(self.predicates)
         # By slot and projected key: the index of that class of values, and its first value.
@@ -103,19 +110,24 @@ class CheckTables:
 
     def _add_check(self, prop: int, predicate: Predicate) -> int:
         """Register a predicate of the property with this index, and return its check id."""
+        # A predicate that reads nothing has its result in place of a trie.
         node = self.lookup.new_node() if predicate.reads else int(predicate.fails(()))
         self.predicates.append(predicate)
-        return self._add_group(node, prop, [predicate], (0, 0))
+        return self._add_group(node, prop, [predicate], members=(0, 0))
 
     def _add_bundle(self, checks: list[int]) -> int:
         """Register one check that fails if any of `checks`, which read the same slots, fails."""
         predicates = [self.predicates[check] for check in checks]
-        return self._add_group(self.lookup.new_node(), -1, predicates, self.members.extend(checks))
+        node = self.lookup.new_node()
+        members = self.members.extend(checks)
+        return self._add_group(node, prop=-1, predicates=predicates, members=members)
 
     def _add_group(
         self, node: int, prop: int, predicates: list[Predicate], members: tuple[int, int]
     ) -> int:
-        slots, reversed_node = predicates[0].reads, -1
+        """Add the row of a check or bundle whose trie starts at `node`, and return its id."""
+        slots = predicates[0].reads
+        reversed_node = -1
         lo, hi = self.slots.extend(slots)
         if len(slots) == 2:
             self.slots.append(slots[0])  # for the lookup in reverse order
@@ -125,7 +137,8 @@ class CheckTables:
 
     def add_value(self, slot: Slot, value_id: int) -> None:
         """Fill in the columns of a newly interned value."""
-        value, classes = self.values[value_id], self._classes[slot]
+        value = self.values[value_id]
+        classes = self._classes[slot]
         projections = self._projections.get(slot)
         key = tuple([project(value) for project in projections]) if projections else value_id
         index, first = classes.setdefault(key, (len(classes), value_id))
@@ -149,35 +162,34 @@ class CheckTables:
         variable. `new_ids` holds the new value ids that are known in advance.
         """
         slots = frozenset(touched)
-        if slots not in self._checks_by_slots:
-            affected = sorted(
-                set().union(*(self._invariants_by_slot.get(slot, ()) for slot in slots))
-            )
-            several = [
-                (check, self._groups[check].slots)
-                for check in affected
-                if len(self._groups[check].slots) != 1
-            ]
-            leading_slots = sorted(
-                {slot for _, reads in several for slot in reads[: 2 if len(reads) == 2 else 1]}
-            )
-            single = [
-                (check, *self.table[check][:3], self._groups[check].slots[0])
-                for check in affected
-                if len(self._groups[check].slots) == 1
-            ]
-            self._checks_by_slots[slots] = leading_slots, several, single
-        leading_slots, several, single = self._checks_by_slots[slots]
-        key = (
-            slots,
-            tuple([self._aliases.get(v := new_ids.get(slot, -1), v) for slot in leading_slots]),
-        )
+        if slots not in self._affected:
+            self._affected[slots] = self._checks_reading(slots)
+        leading_slots, several, single = self._affected[slots]
+        # Reactions share their rows if they write equivalent values to the leading slots.
+        written = [new_ids.get(slot, -1) for slot in leading_slots]
+        key = (slots, tuple([self._aliases.get(value, value) for value in written]))
         if key not in self._trigger_ranges:
-            first, middle = self.triggered.extend(
+            start, middle = self.triggered.extend(
                 [self._specialize_check(check, reads, slots, new_ids) for check, reads in several]
             )
-            self._trigger_ranges[key] = first, middle, self.triggered.extend(single)[1]
+            _, end = self.triggered.extend(single)
+            self._trigger_ranges[key] = (start, middle, end)
         return self._trigger_ranges[key]
+
+    def _checks_reading(self, slots: SlotSet) -> AffectedChecks:
+        checks = {check for slot in slots for check in self._invariants_by_slot.get(slot, ())}
+        leading_slots: set[Slot] = set()
+        several = []
+        single = []
+        for check in sorted(checks):
+            reads = self._groups[check].slots
+            if len(reads) == 1:
+                single.append((check, *self.table[check][:3], reads[0]))
+            else:
+                several.append((check, reads))
+                # Only a pair can be looked up in either order.
+                leading_slots.update(reads if len(reads) == 2 else reads[:1])
+        return AffectedChecks(sorted(leading_slots), several, single)
 
     def _specialize_check(
         self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
@@ -189,29 +201,22 @@ class CheckTables:
         touched, the other is looked up first, because adjacent states often share it.
         """
         node, lo, hi, *_ = self.table[check]
+        reversed_node = self._groups[check].reversed_node
+        is_pair = len(reads) == 2  # its slots are stored as first, second, first, from `lo` on
         if reads[0] in new_ids:
-            return (
-                check,
-                self._walk(node, [new_ids[reads[0]]]),
-                lo + 1,
-                hi,
-                reads[1] if len(reads) == 2 else -1,
-            )
-        if len(reads) == 2 and reads[1] in new_ids:
-            return (
-                check,
-                self._walk(self._groups[check].reversed_node, [new_ids[reads[1]]]),
-                hi,
-                hi + 1,
-                reads[0],
-            )
-        if len(reads) == 2 and reads[1] not in touched:
-            return check, self._groups[check].reversed_node, lo + 1, hi + 1, -1
+            after_first = self._walk(node, [new_ids[reads[0]]])
+            return check, after_first, lo + 1, hi, reads[1] if is_pair else -1
+        if is_pair and reads[1] in new_ids:
+            after_second = self._walk(reversed_node, [new_ids[reads[1]]])
+            return check, after_second, hi, hi + 1, reads[0]
+        if is_pair and reads[1] not in touched:
+            return check, reversed_node, lo + 1, hi + 1, -1
         return check, node, lo, hi, -1
 
     def trigger_all(self) -> tuple[int, int, int]:
         """Like `trigger`, for an initial state, in which every invariant is checked."""
-        first, middle, last = self.trigger(set(range(len(self._single))), {})
+        all_slots = set(range(len(self._single)))
+        first, middle, last = self.trigger(all_slots, new_ids={})
         # Copy the range: a step that changes every slot shares it.
         constant = [(check, *self.table[check][:3], -1) for check in self._constant]
         start, end = self.triggered.extend(constant + self.triggered.items[first:last])
@@ -227,14 +232,20 @@ class CheckTables:
             if result is None:
                 result = int(self._fails(predicates, row))
                 # A single-slot check may tell apart the values that share a bit.
-                self._store(node, last, result, bool(path) or slots[0] not in self._projections)
+                covers_class = bool(path) or slots[0] not in self._projections
+                self._store(node, last, result, covers_class)
             if reversed_node >= 0:
-                self._store(self._walk(reversed_node, (last,)), path[0], result, True)
+                self._store(self._walk(reversed_node, (last,)), path[0], result, covers_class=True)
 
     def _fails(self, predicates: list[Predicate], row: Sequence[int]) -> bool:
+        """Return whether a state fails any of the predicates, which read the same slots."""
         values = tuple([self.values[row[slot]] for slot in predicates[0].reads])
-        for p in predicates:
-            if p.fails(values) if p.projections is None else self._memos[p].fails(row):
+        for predicate in predicates:
+            if predicate.projections is None:
+                fails = predicate.fails(values)
+            else:  # another state with the same projections may have decided it
+                fails = self._memos[predicate].fails(row)
+            if fails:
                 return True
         return False
 
@@ -262,7 +273,7 @@ class CheckTables:
 
 def common_projections(predicates: list[Predicate]) -> dict[Slot, list[Projection]]:
     """Return the multi-slot checks' projections, for each slot that none reads as a whole."""
-    by_slot: dict[Slot, set[Projection | None]] = {}
+    by_slot: dict[Slot, set[Projection | None]] = {}  # None stands for the whole value
     for predicate in predicates:
         if len(predicate.reads) > 1 and not predicate.reads_lazily:
             for slot, projection in predicate.observed.items():

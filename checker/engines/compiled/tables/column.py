@@ -25,9 +25,8 @@ class Column:
     def __init__(self, dtype: DTypeLike, width: int | None = None) -> None:
         self.width = 1 if width is None else width
         self.items: list[Any] = []  # numbers, or tuples of them
-        self._array = np.zeros(
-            INITIAL_CAPACITY if width is None else (INITIAL_CAPACITY, width), dtype
-        )
+        shape = (INITIAL_CAPACITY,) if width is None else (INITIAL_CAPACITY, width)
+        self._array = np.zeros(shape, dtype)
         self._synced = 0  # the number of items already copied to the array
 
     def append(self, value: Any) -> int:

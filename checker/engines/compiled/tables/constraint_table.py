@@ -21,7 +21,8 @@ class ConstraintTable:
     """A model's state constraints, and the outcome of each reaction."""
 
     def __init__(self, constraints: Sequence[Predicate], batch: BatchPredicates) -> None:
-        self.constraints, self.batch = constraints, batch
+        self.constraints = constraints
+        self.batch = batch
         self.outcomes = Column(np.uint8)
         self._read_with: dict[Slot, set[Slot]] = {}  # by slot: all that its constraints read
         for constraint in constraints:
@@ -31,9 +32,12 @@ class ConstraintTable:
     def add_reaction(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
         """Register the next reaction. It sets the `overwritten` slots to fixed values."""
         needed = {read for slot in touched for read in self._read_with.get(slot, ())}
-        self.outcomes.append(
-            INSIDE if not needed else UNDECIDED if needed.issubset(overwritten) else VARIES
-        )
+        if not needed:
+            self.outcomes.append(INSIDE)
+        elif needed.issubset(overwritten):
+            self.outcomes.append(UNDECIDED)
+        else:
+            self.outcomes.append(VARIES)
 
     def outside(self, rows: StateVectors) -> Mask:
         """Return which states violate a constraint. Each is evaluated where earlier ones hold."""

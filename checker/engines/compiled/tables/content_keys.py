@@ -28,7 +28,7 @@ class Fingerprints:
     """
 
     def __init__(self) -> None:
-        self.uses: dict[int, int] = {}
+        self.uses: dict[int, int] = {}  # by a key's first word: how many values have had it
 
     def assign(self, slot_name: str, value: Value) -> tuple[int, int]:
         """Return a unique Zobrist key for a value that this state variable has not had before."""

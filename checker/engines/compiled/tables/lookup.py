@@ -24,22 +24,21 @@ class LookupView:
         self.table = np.zeros((INITIAL_CAPACITY, 2), np.int64)
         self.shift = np.uint64(64 - (INITIAL_CAPACITY.bit_length() - 1))
         self.synced = 0  # how much of the trie's pending list has been copied
-        self.size: tuple[int, ...] = ()
+        self.size: tuple[int, ...] = ()  # of the memo tables, when `arrays` was built
         self.arrays: TableArrays | None = None  # cached while the tables have this `size`
 
     def update(self, entries: array[int], total: int) -> None:
         """Insert the unseen (key, result) pairs of `entries`, resizing for `total` entries."""
         capacity = len(self.table)
-        while 2 * total >= capacity:
+        while 2 * total >= capacity:  # stay under half full, for linear probing
             capacity *= 2
         if capacity > len(self.table):
             table = np.zeros((capacity, 2), np.int64)
             self.shift = np.uint64(64 - (capacity.bit_length() - 1))
             store_entries(self.table, table, self.shift)
             self.table = table
-        store_entries(
-            np.frombuffer(entries, np.int64)[self.synced :].reshape(-1, 2), self.table, self.shift
-        )
+        unseen = np.frombuffer(entries, np.int64)[self.synced :].reshape(-1, 2)
+        store_entries(unseen, self.table, self.shift)
         self.synced = len(entries)
 
 
@@ -50,7 +49,7 @@ class LookupTrie:
         self.entries: dict[int, int] = {}  # keyed by node << 32 | value
         self.views = [LookupView() for _ in range(views)]
         self.holds = Column(np.uint64)  # by node
-        self.holds.append(0)
+        self.holds.append(0)  # node 0 is unused, because the key 0 marks a free entry
         self._new = array("q")  # flat (key, result) pairs that some view still lacks
 
     def new_node(self) -> int:
@@ -71,7 +70,10 @@ class LookupTrie:
 
     def walk(self, node: int, values: Sequence[int]) -> int:
         """Follow `values` from `node`, creating missing nodes; return the last node."""
-        entries, new, nodes = self.entries, self._new, self.holds.items
+        # `get`, `new_node` and `put` are inlined, because this runs for every miss.
+        entries = self.entries
+        new = self._new
+        nodes = self.holds.items
         for value in values:
             key = node << 32 | value
             child = entries.get(key)

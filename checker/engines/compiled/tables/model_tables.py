@@ -7,8 +7,6 @@ the model's pure function is then evaluated here, once. The stored results must 
 
 from __future__ import annotations
 
-from operator import is_
-
 from roamcheck.checker.engines.compiled.kernels.expand import TableArrays
 from roamcheck.model.interface import Model
 
@@ -38,43 +36,41 @@ class Tables(StepTables):
         if view.arrays is not None and view.size == size:
             return view.arrays
         self.lookup.sync(view)
-        view.size, view.arrays = (
-            size,
-            TableArrays(
-                self.key.array,
-                self.busy.array,
-                self.head.array,
-                self.tail.array,
-                self.pop_delta.array,
-                self.checks.may_violate.array,
-                self.checks.index_in_slot.array,
-                self.disabled_steps.array,
-                self.gate_slots.array[: len(self.gate_slots.items)],
-                self.lookup.holds.array,
-                view.table,
-                view.shift,
-                self.selector.array[: len(self.selector.items)],
-                self.selector_node.array,
-                self.guard.array,
-                self.guard_node.array,
-                self.input_channel.array,
-                self.needs_quiescence.array,
-                self.is_protocol.array,
-                self.flags.array,
-                self.takes.array,
-                self.start.array,
-                self.read_range.array,
-                self.read_slots.array,
-                self.reactions.array,
-                self.delta.array,
-                self.change.array,
-                self.appended.array,
-                self.checks.triggered.array,
-                self.checks.table.array,
-                self.checks.slots.array,
-                self.checks.members.array,
-            ),
+        view.arrays = TableArrays(
+            key=self.key.array,
+            busy=self.busy.array,
+            head=self.head.array,
+            tail=self.tail.array,
+            pop_delta=self.pop_delta.array,
+            may_violate=self.checks.may_violate.array,
+            index_in_slot=self.checks.index_in_slot.array,
+            disabled_steps=self.disabled_steps.array,
+            gate_slots=self.gate_slots.array[: len(self.gate_slots.items)],
+            holds=self.lookup.holds.array,
+            lookup=view.table,
+            shift=view.shift,
+            selector=self.selector.array[: len(self.selector.items)],
+            selector_node=self.selector_node.array,
+            guard=self.guard.array,
+            guard_node=self.guard_node.array,
+            input_channel=self.input_channel.array,
+            needs_quiescence=self.needs_quiescence.array,
+            is_protocol=self.is_protocol.array,
+            flags=self.flags.array,
+            takes=self.takes.array,
+            start=self.start.array,
+            read_range=self.read_range.array,
+            read_slots=self.read_slots.array,
+            reactions=self.reactions.array,
+            delta=self.delta.array,
+            change=self.change.array,
+            append=self.appended.array,
+            triggered_checks=self.checks.triggered.array,
+            checks=self.checks.table.array,
+            check_slots=self.checks.slots.array,
+            members=self.checks.members.array,
         )
+        view.size = size
         return view.arrays
 
     @property
@@ -101,12 +97,19 @@ def tables_for(model: Model, wide: bool, views: int) -> Tables:
 
 
 def only_has_more_steps(model: Model, old: Model) -> bool:
-    """Compare two models that share their `learned`. Either may be derived for another task."""
-    labels = [{(step.action, step.arguments) for step in each.steps} for each in (model, old)]
-    predicates = [[prop.predicates for prop in each.properties] for each in (model, old)]
+    """Return whether `model` is `old` with further steps, so that the tables of `old` stay valid.
+
+    Sharing `learned` does not imply that: either model may have been derived for another task.
+    """
+    steps = {(step.action, step.arguments) for step in model.steps}
+    old_steps = {(step.action, step.arguments) for step in old.steps}
     return (
-        labels[0] > labels[1]
-        and (model.properties, model.idle) == (old.properties, old.idle)
-        and all(map(is_, *predicates))  # `==` ignores their functions
+        steps > old_steps
+        and model.properties == old.properties
+        and model.idle == old.idle
+        and all(
+            prop.predicates is old_prop.predicates  # `==` ignores their functions
+            for prop, old_prop in zip(model.properties, old.properties, strict=True)
+        )
         and model.constraints is old.constraints
     )

@@ -1,11 +1,15 @@
-"""*Reactions*: the effects of steps, in terms of interned values."""
+"""*Reactions*: the effects of steps, in terms of interned values.
+
+A reaction depends only on what its step reads. A step does not read the channels that it appends
+to, so the reaction cannot name their new values. It names a trie node instead, which maps a
+channel's old contents to its new ones. Budget costs work the same way.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from operator import xor
 from threading import Lock
-from typing import Any
 
 import numpy as np
 
@@ -34,10 +38,14 @@ class InternedReactions(ValueTable):
 
     def __init__(self, model: Model, wide: bool, views: int) -> None:
         super().__init__(model, wide)
-        self.lookup, self.causes = LookupTrie(views), Causes()
+        self.lookup = LookupTrie(views)
+        self.causes = Causes()
         self._unchanged = (0,) * self.width
-        self.reactions, self.delta = Column(np.int32, 8), Column(np.uint64, self.width)
-        self.change, self.appended = Column(np.uint32, 2), Column(np.uint32, 2)
+        # `TableArrays` documents these columns.
+        self.reactions = Column(np.int32, 8)
+        self.delta = Column(np.uint64, self.width)
+        self.change = Column(np.uint32, 2)
+        self.appended = Column(np.uint32, 2)
         self._initial_reaction: int | None = None
         self.lock = Lock()  # the expanding and committing threads both add entries
         self.checks = CheckTables(model, self.values, self.lookup, self.lock)
@@ -47,7 +55,7 @@ class InternedReactions(ValueTable):
         self._append_nodes: dict[tuple[Slot, str], int] = {}
         self._cost_nodes: dict[Hashable, int] = {}
         # By such a node: the function that computes the new value, and its further arguments.
-        self._updates: dict[int, tuple[Callable[..., Value], tuple[Any, ...]]] = {}
+        self._updates: dict[int, tuple[Callable[..., Value], tuple[object, ...]]] = {}
 
     def _add_value(self, slot: Slot, value: Value) -> int:
         value_id = super()._add_value(slot, value)
@@ -60,7 +68,8 @@ class InternedReactions(ValueTable):
             return self._initial_reaction
         self.delta.append(self._unchanged)
         checks = self.checks.trigger_all()
-        self.constraints.add_reaction((), ())
+        self.constraints.add_reaction(touched=(), overwritten=())
+        # No input channel, and empty ranges of changes and appends.
         self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, *checks))
         return self._initial_reaction
 
@@ -73,7 +82,8 @@ class InternedReactions(ValueTable):
         append to a written slot is applied here. Other appends, and the budget cost, are looked up
         later by the slot's current value.
         """
-        changed, looked_up = {}, []
+        changed: dict[Slot, Value] = {}
+        looked_up: list[tuple[Slot, int]] = []  # with the trie node that yields the new value
         for slot, value in effect.writes:
             if slot == takes or not is_same(value, self.values[old[slot]]):
                 changed[slot] = value
@@ -82,23 +92,30 @@ class InternedReactions(ValueTable):
                 changed[slot] = self.model.layout.slots[slot].append(changed[slot], messages)
             else:
                 looked_up.append((slot, self._append_node(slot, messages)))
-        if (cost := group.step.cost) is not None:
+        if group.step.cost is not None:
+            budget_slot, spend = group.step.cost
             if group.key not in self._cost_nodes:
-                self._cost_nodes[group.key] = self._update_node(cost[1])
-            looked_up.append((cost[0], self._cost_nodes[group.key]))
-        new_ids, delta, keys = {}, self._unchanged, self.key.items
+                self._cost_nodes[group.key] = self._update_node(spend)
+            looked_up.append((budget_slot, self._cost_nodes[group.key]))
+        new_ids = {}
+        delta = self._unchanged  # what the writes XOR into the fingerprint
+        keys = self.key.items
         for slot, value in changed.items():
             new_id = new_ids[slot] = self.intern(slot, value)
             old_id = self.tail[old[slot]] if slot == takes else old[slot]
             delta = tuple(map(xor, delta, map(xor, keys[old_id], keys[new_id])))
-        touched = {*new_ids, *dict(looked_up), *(() if takes is None else (takes,))}
+        touched = {*new_ids, *dict(looked_up)}
+        if takes is not None:
+            touched.add(takes)
         checks = self.checks.trigger(touched, new_ids)
-        changes, appended = self.change.extend([*new_ids.items()]), self.appended.extend(looked_up)
+        changes = self.change.extend([*new_ids.items()])
+        appended = self.appended.extend(looked_up)
         self.delta.append(delta)
         self.constraints.add_reaction(touched, new_ids)
         return self.reactions.append((-1 if takes is None else takes, *changes, *appended, *checks))
 
     def _update_node(self, update: Callable[..., Value], *arguments: object) -> int:
+        """Return a new trie node that memoizes `update(old value, *arguments)`."""
         node = self.lookup.new_node()
         self._updates[node] = update, arguments
         return node

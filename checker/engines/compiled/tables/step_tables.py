@@ -8,6 +8,7 @@ outcomes of the action. Cases do not refer to step indices, so they outlive a gr
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable
+from math import ceil
 from typing import NamedTuple
 
 import numpy as np
@@ -47,8 +48,11 @@ class StepTables(InternedReactions):
         super().__init__(model, wide, views)
         # By reaction: the first step that had it, the received message or -1, and the values read.
         self.operands: dict[int, tuple[int, int, dict[Slot, int]]] = {}
-        self.takes, self.start = Column(np.int32), Column(np.int32)
-        self.read_range, self.read_slots = Column(np.int32, 2), Column(np.uint32, 2)
+        # `TableArrays` documents the columns, both these and those by step.
+        self.takes = Column(np.int32)
+        self.start = Column(np.int32)
+        self.read_range = Column(np.int32, 2)
+        self.read_slots = Column(np.uint32, 2)
         self.cases: list[CaseGroup] = []  # by case
         self._case_groups: dict[tuple[Hashable, Footprint, str], CaseGroup] = {}
         self.evaluated = [0] * len(model.steps)  # by step: the number of evaluations
@@ -59,15 +63,20 @@ class StepTables(InternedReactions):
 
     def _index_steps(self) -> None:
         """Build everything that depends on the indices of the model's steps."""
-        steps, groups = self.model.steps, step_groups(self.model)
+        steps = self.model.steps
+        groups = step_groups(self.model)
         self._step_groups = [group for group in groups for _ in range(group.size)]  # by step
-        self.selector, self.selector_node = Column(np.int32), Column(np.int32)
-        self.guard, self.guard_node = Column(np.int32), Column(np.int32)
-        self.input_channel, self.needs_quiescence = Column(np.int32), Column(np.uint16)
-        self.is_protocol, self.flags = Column(np.uint8), Column(np.uint8)
+        self.selector = Column(np.int32)
+        self.selector_node = Column(np.int32)
+        self.guard = Column(np.int32)
+        self.guard_node = Column(np.int32)
+        self.input_channel = Column(np.int32)
+        self.needs_quiescence = Column(np.uint16)
+        self.is_protocol = Column(np.uint8)
+        self.flags = Column(np.uint8)
         self._receivers: dict[Slot, list[int]] = {}  # by slot: the steps that receive from it
         self._guarded: dict[Slot, list[int]] = {}  # by slot: the steps whose guards read it
-        self.disabled_steps = Column(np.uint64, -(-len(steps) // 64) or 1)
+        self.disabled_steps = Column(np.uint64, max(1, ceil(len(steps) / 64)))  # a bit per step
         self.disabled_steps.extend([(0,) * self.disabled_steps.width] * len(self.values))
         for index in range(len(steps)):
             self._add_step(index)
@@ -75,12 +84,13 @@ class StepTables(InternedReactions):
             self._mark_blocked(slot, value_id)
         for group in groups:
             self._add_selector(group)
+        # For each word of `disabled_steps`: the slots whose values may disable one of its steps.
         columns = self.input_channel.items, self.guard.items, self.selector.items
         gates = {(i >> 6, slot) for slots in columns for i, slot in enumerate(slots) if slot >= 0}
         self.gate_slots = Column(np.uint32, 2)
         self.gate_slots.extend(sorted(gates))
         self.guarded_steps = [index for index, step in enumerate(steps) if step.guards]
-        for column, index in enumerate(self.guarded_steps, len(self.value_ids)):
+        for column, index in enumerate(self.guarded_steps, start=len(self.model.layout.slots)):
             self._add_guard_column(index, column)
 
     def widen(self, model: Model) -> None:
@@ -100,6 +110,7 @@ class StepTables(InternedReactions):
         self._index_steps()
 
     def _add_step(self, index: int) -> None:
+        """Append a step's budget slot, input channel, quiescence condition and flags."""
         step = self.model.steps[index]
         self.guard.append(-1 if step.cost is None else step.cost[0])
         self.guard_node.append(self.lookup.new_node())
@@ -110,6 +121,7 @@ class StepTables(InternedReactions):
         self.input_channel.append(-1 if takes is None else takes)
         if takes is not None:
             self._receivers.setdefault(takes, []).append(index)
+        # 1: all slots must be idle; n + 2: all except slot n.
         condition = 1 if step.serves is None else step.serves + 2
         self.needs_quiescence.append(condition if step.only_when_quiescent else 0)
         self.is_protocol.append(step.kind is StepKind.PROTOCOL)
@@ -120,11 +132,14 @@ class StepTables(InternedReactions):
         )
 
     def _add_selector(self, group: StepGroup) -> None:
+        """Give each step of an action its only case, or a trie that selects one by a slot."""
         dynamic = self.model.hints.dynamic_footprints.get((group.step.action, group.step.arguments))
-        self.selector.extend([-1 if dynamic is None else dynamic[0]] * group.size)
         if dynamic is None:
+            self.selector.extend([-1] * group.size)
             self.selector_node.extend(self._intern_cases(group, group.step.footprint))
         else:
+            slot, _ = dynamic
+            self.selector.extend([slot] * group.size)
             self.selector_node.extend([self.lookup.new_node() for _ in range(group.size)])
 
     # ---- guards ----------------------------------------------------------------------------------
@@ -154,8 +169,9 @@ class StepTables(InternedReactions):
         """Memoize and return 0 if the budget with this id allows the step, else a negative code."""
         cost = self.model.steps[index].cost
         assert cost is not None
+        _, spend = cost
         try:
-            remaining = cost[1](self.values[budget])
+            remaining = spend(self.values[budget])
             code = disabled_code(remaining) if isinstance(remaining, Disabled) else 0
         except Exception as cause:
             code = self._failed(index, cause)
@@ -200,16 +216,17 @@ class StepTables(InternedReactions):
             self.cases.append(cases)
             self.takes.append(-1 if footprint.takes is None else footprint.takes)
             self.read_range.append(self.read_slots.extend(cases.reads))
+        # A case without input has one result, so evaluate it now; again if it failed before.
         has_input = footprint.takes is not None or footprint.reads
         if not has_input and (is_new or self.start[cases.ids[0]] == FAILED):
-            codes = self._evaluate(group, footprint, -1, ())
+            codes = self._evaluate(group, footprint, message=-1, row=())
             for case_id, code in zip(cases.ids, codes, strict=True):
                 self.start[case_id] = code  # in place of a trie
         return cases.ids
 
     def _select_cases(self, group: StepGroup, value_id: int) -> list[int]:
         """Memoize and return each step's case, or a negative code, for a value of the selector."""
-        select = self.model.hints.dynamic_footprints[group.step.action, group.step.arguments][1]
+        _, select = self.model.hints.dynamic_footprints[group.step.action, group.step.arguments]
         steps = range(group.first, group.first + group.size)
         try:
             footprint = select(self.values[value_id])
@@ -230,7 +247,8 @@ class StepTables(InternedReactions):
     def memoize_step(self, row: Row, index: int) -> None:
         """Store the entries that the kernels need to fire step `index`, whose guards pass."""
         with self.lock:
-            group, case_id = self._step_groups[index], self.selector_node.items[index]
+            group = self._step_groups[index]
+            case_id = self.selector_node.items[index]  # with a selector, the trie of the cases
             if (selector := self.selector.items[index]) >= 0:
                 case_id = self.lookup.get(case_id, row[selector])
                 if case_id is None:
@@ -243,7 +261,10 @@ class StepTables(InternedReactions):
     def _reaction(self, group: StepGroup, case_id: int, row: Row) -> int:
         """Return a case's reaction in a state, or a negative code."""
         footprint, reads, case_ids = self.cases[case_id]
-        lookup, roots, message = self.lookup, self.start.items, -1
+        lookup = self.lookup
+        roots = self.start.items
+        message = -1
+        # The trie is keyed by the message, and then by each value or by whether it is non-empty.
         path = [row[slot] if empty == WHOLE_VALUE else row[slot] != empty for slot, empty in reads]
         if footprint.takes is not None:
             if (message := self.head.items[row[footprint.takes]]) < 0:
@@ -257,6 +278,7 @@ class StepTables(InternedReactions):
             return known
         if group.size == 1:
             return lookup.put(node, last, self._evaluate(group, footprint, message, row)[0])
+        # One evaluation yields all outcomes of the action. Store each in the trie of its case.
         nodes = [lookup.walk(roots[each], path) for each in case_ids]
         if (first := lookup.get(nodes[0], last)) is not None:  # fewer steps sufficed before `widen`
             return lookup.put(node, last, surplus_code(first))

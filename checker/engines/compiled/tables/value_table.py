@@ -20,17 +20,21 @@ class ValueTable:
     """The values of one model. Their ids are unique across all slots."""
 
     def __init__(self, model: Model, wide: bool) -> None:
-        self.model, self.width = model, 2 if wide else 1
+        self.model = model
+        self.width = 2 if wide else 1  # 64-bit words per fingerprint
         self.values: list[Value] = []
         self.slots: list[Slot] = []  # by value
         self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
         self.fingerprints = Fingerprints()
         self.messages: list[SlotItem] = []
         self._message_ids: dict[tuple[Slot, str], int] = {}
-        self.key, self.busy = Column(np.uint64, self.width), Column(np.uint8)
-        self.head, self.tail = Column(np.int32), Column(np.int32)
+        # By value; `TableArrays` documents these columns.
+        self.key = Column(np.uint64, self.width)
+        self.busy = Column(np.uint8)
+        self.head = Column(np.int32)
+        self.tail = Column(np.int32)
         self.pop_delta = Column(np.uint64, self.width)
-        self.input_slots: set[Slot] = set()
+        self.input_slots: set[Slot] = set()  # those from which some step receives
 
     def intern(self, slot: Slot, value: Value) -> int:
         """Return the id of a value of state variable `slot`, assigning one if the value is new."""

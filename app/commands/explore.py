@@ -58,8 +58,8 @@ def explore(
 
     The page is served on localhost only. Exit code: 0, or 2 for bad input.
     """
+    from roamcheck.app.pages.explorer import file_digests
     from roamcheck.app.pages.server import serve
-    from roamcheck.app.pages.sources import file_digests
 
     if loader.takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")

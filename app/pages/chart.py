@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
+from math import inf
 from typing import NamedTuple
 
 from roamcheck.checker.html import escape
@@ -29,6 +30,8 @@ from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
 NEARBY_ARROWS = 12  # how many earlier and later arrows a label avoids; keeps the layout fast
+MIN_PITCHES = ((5, 104), (7, 72), (inf, 64))  # up to this many lanes: pixels between lifelines
+ROW_HEIGHTS = ((12, 46), (24, 38), (inf, 32))  # up to this many steps: pixels per row
 FATE_LABELS = {
     LOST: "lost",
     DROPPED: "dropped",
@@ -53,10 +56,15 @@ CHARACTER_WIDTHS = {
 
 def text_width(text: str) -> float:
     """Estimate the width in pixels of text in 11px DejaVu Sans, a wide system font."""
-    return sum(
-        CHARACTER_WIDTHS.get(char, 11.5 if not char.isascii() else 8.2 if char.isupper() else 6.8)
-        for char in escape_controls(text)
-    )
+    return sum(map(character_width, escape_controls(text)))
+
+
+def character_width(char: str) -> float:
+    if char in CHARACTER_WIDTHS:
+        return CHARACTER_WIDTHS[char]
+    if not char.isascii():
+        return 11.5
+    return 8.2 if char.isupper() else 6.8
 
 
 class Box(NamedTuple):
@@ -90,7 +98,9 @@ class OccupiedSpace:
         self.bands: dict[int, list[Box]] = defaultdict(list)
 
     def bands_of(self, box: Box) -> list[list[Box]]:
-        top, bottom = (int((box.y + side * box.height / 2) // self.BAND_HEIGHT) for side in (-1, 1))
+        """Return the list of boxes of each band that `box` touches."""
+        top = int((box.y - box.height / 2) // self.BAND_HEIGHT)
+        bottom = int((box.y + box.height / 2) // self.BAND_HEIGHT)
         return [self.bands[band] for band in range(top, bottom + 1)]
 
     def reserve(self, box: Box) -> None:
@@ -102,6 +112,7 @@ class OccupiedSpace:
             band.remove(box)
 
     def reserve_first_free(self, candidates: Iterable[Box]) -> Box | None:
+        """Reserve and return the first candidate that overlaps nothing; None if all do."""
         for box in candidates:
             if not any(box.overlaps(other) for band in self.bands_of(box) for other in band):
                 self.reserve(box)
@@ -113,9 +124,9 @@ def fit_chart(view: TraceView) -> Chart:
     """Return a desktop chart, with wider lanes for long labels and taller rows for crowded ones."""
     lanes = len(view.lanes)
     longest = max((text_width(arrow.labels[0]) for arrow in view.arrows), default=0)
-    minimum = 104 if lanes <= 5 else 72 if lanes <= 7 else 64
-    pitch = max(minimum, min(int(longest) + 16, 480 // max(1, lanes)))
-    base_height = 46 if view.last <= 12 else 38 if view.last <= 24 else 32
+    min_pitch = next(pixels for limit, pixels in MIN_PITCHES if lanes <= limit)
+    pitch = max(min_pitch, min(int(longest) + 16, 480 // max(1, lanes)))
+    base_height = next(pixels for limit, pixels in ROW_HEIGHTS if view.last <= limit)
     for extra in (0, 14, 30):
         chart = Chart(view, pitch, base_height + extra)
         if len(chart.labels) == len(view.arrows):
@@ -136,7 +147,9 @@ class Chart:
     """The layout of one chart. `pitch` is the distance between two lifelines, in pixels."""
 
     def __init__(self, view: TraceView, pitch: int, row_height: int) -> None:
-        self.view, self.pitch, self.row_height = view, pitch, row_height
+        self.view = view
+        self.pitch = pitch
+        self.row_height = row_height
         self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lanes)}
         self.width = pitch * len(view.lanes) + 12
         self.height = row_height * (view.last + 2 + len(view.next_rows))
@@ -164,7 +177,8 @@ class Chart:
         """Yield the start of each arrow, staggering the messages that a node sends in one step."""
         sent: Counter[tuple[str, int]] = Counter()
         for arrow in self.view.arrows:
-            sender, step = arrow.message.sender, arrow.message.sent_at
+            sender = arrow.message.sender
+            step = arrow.message.sent_at
             yield self.x[sender], self.y(step) + 4 * min(3, sent[sender, step])
             sent[sender, step] += 1
 
@@ -194,6 +208,7 @@ class Chart:
             range(len(arrows)),
             key=lambda i: (not arrows[i].is_highlighted, self.tips[i][1] - self.starts[i][1]),
         )
+        # Every arrow gets its shortest label before any takes more room.
         for index in order:
             self.place_label(index, arrows[index].labels[-1:])
         for index in order:
@@ -260,13 +275,15 @@ class Chart:
         for x in self.x.values():
             yield f'<line class="life" x1="{x}" x2="{x}" y1="0" y2="{bottom}"/>'
         if (loop := self.view.loop) is not None:
-            top, height = self.row_height * (loop + 1), self.row_height * (self.view.last - loop)
+            top = self.row_height * (loop + 1)
+            height = self.row_height * (self.view.last - loop)
             frame = f'x="2" y="{top + 2}" width="{self.width - 4}" height="{height - 4}"'
             yield f'<rect class="cycle" {frame} rx="6"/>'
 
     def draw_connection(self, bar: ConnectionBar) -> str:
         """Return a connection's bar, with the node's number for it where there is room."""
-        text, width = bar.label, text_width(bar.label)
+        text = bar.label
+        width = text_width(bar.label)
         x = bar.x + (width / 2 + 9) * bar.side
         boxes = (Box(x, self.y(bar.opened) + dy, width, 14) for dy in (10, 24, -8))
         box = self.space.reserve_first_free(boxes)
@@ -280,21 +297,26 @@ class Chart:
         rule = f'<path class="tick" d="M{box.width + 4:.0f} {y:.0f}H{self.width}"/>'
         return rule + draw_text(text, box)
 
+    def draw_link(self, y: float, link: tuple[str, str], row: Row) -> str:
+        """Return a line between two lifelines for a link that comes up or goes down."""
+        left, right = (self.x[end] for end in link)
+        x = (left + right) / 2
+        line = f'd="M{left} {y}H{right}"'
+        self.space.reserve(Box(x, y - 7, 60, 26))
+        label = Box(x, y - 13, 60, 14)
+        if row.is_link_up:
+            text = draw_text(row.link_label or "link up", label)
+            return f'<path class="link-up" {line}/>{text}'
+        text = draw_text(row.link_label or "link down", label, "bad")
+        return f'<path class="link-down" {line}/>{draw_cross(x, y)}{text}'
+
     def draw_step(self, number: int, row: Row) -> str:
         """Return the badge of a step that consumes no message, and reserve its space."""
         y = self.y(number)
         if row.is_tick:
             return self.draw_time(y, row.time)
         if row.link is not None:
-            left, right = (self.x[end] for end in row.link)
-            x, line = (left + right) / 2, f'd="M{left} {y}H{right}"'
-            self.space.reserve(Box(x, y - 7, 60, 26))
-            label = Box(x, y - 13, 60, 14)
-            if row.is_link_up:
-                text = draw_text(row.link_label or "link up", label)
-                return f'<path class="link-up" {line}/>{text}'
-            text = draw_text(row.link_label or "link down", label, "bad")
-            return f'<path class="link-down" {line}/>{draw_cross(x, y)}{text}'
+            return self.draw_link(y, row.link, row)
         if not row.is_local or (row.actor not in self.x and not row.badge):
             return ""
         text = truncate(row.badge or row.brief.removeprefix(f"{row.actor} "), 30)
@@ -313,14 +335,18 @@ class Chart:
         if self.view.missing_event is None:
             return ""
         subscriber, event = self.view.missing_event
-        x, y, text = self.x[subscriber], self.y(self.view.last + 0.5) + 8, f"no {event}"
+        x = self.x[subscriber]
+        y = self.y(self.view.last + 0.5) + 8
+        text = f"no {event}"
         box = Box(x, y + 16, text_width(text), 44)
         self.space.reserve(box)
         return draw_cross(x, y) + draw_text(text, box, "bad")
 
     def draw_arrow(self, index: int) -> str:
         """Return a message's line, with its tooltip and the marks for its fate."""
-        arrow, (x1, y1), (x2, y2) = self.view.arrows[index], self.starts[index], self.tips[index]
+        arrow = self.view.arrows[index]
+        (x1, y1) = self.starts[index]
+        (x2, y2) = self.tips[index]
         message = arrow.message
         # A message to the sender itself curves away from the lifeline.
         bend = f"Q{x1 + 40} {(y1 + y2) / 2:.0f} " if message.sender == message.receiver else "L"
@@ -333,7 +359,8 @@ class Chart:
         if message.fate in FATE_LABELS and message.ended_at is not None:
             markup += draw_cross(x2, y2)
         if message.returned_at is not None:
-            direction, y = 1 if x2 > x1 else -1, self.y(message.returned_at) + 5
+            direction = 1 if x2 > x1 else -1
+            y = self.y(message.returned_at) + 5
             back = f"M{x2 - 8 * direction:.0f} {y2:.0f}L{x1 + 4 * direction} {y:.0f}"
             markup += f'<path class="back" d="{back}" marker-end="url(#b)"/>'
         return self.group(index, markup)

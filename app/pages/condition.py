@@ -56,7 +56,7 @@ def readable_fields(record: object) -> dict[str, object]:
     return named_fields(record) | attributes(record)
 
 
-def example_condition(nodes: Mapping[str, Any]) -> str:
+def example_condition(nodes: Mapping[str, object]) -> str:
     """Return a sample condition over these nodes, or "" if none has a suitable field."""
     for name, node in nodes.items():
         for field, value in reversed(readable_fields(node).items()):
@@ -71,8 +71,10 @@ def example_condition(nodes: Mapping[str, Any]) -> str:
     return ""
 
 
-def parse_expression(text: str, nodes: Mapping[str, Any]) -> ast.expr:
+def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
     """Parse a Python expression in which any node name, such as `edge-2`, may precede a field."""
+    # Such a name is no identifier, so it is replaced by an alias while Python parses the text.
+    # The pattern also matches string literals, in order to skip the names inside them.
     aliases = {name: f"__node_{index}" for index, name in enumerate(nodes)}
     names = "|".join(map(re.escape, sorted(nodes, key=len, reverse=True)))
     pattern = rf"{STRING_LITERAL}|(?<![\w.])(?:{names})(?=\.[^\W\d])"
@@ -85,7 +87,7 @@ def parse_expression(text: str, nodes: Mapping[str, Any]) -> ast.expr:
     return tree
 
 
-def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], bool]:
+def parse(text: str, nodes: Mapping[str, object]) -> Callable[[Mapping[str, object]], bool]:
     """Compile a condition into a predicate over the nodes by name.
 
     It is evaluated once on `nodes` to detect mistakes. Raises ConditionError.
@@ -98,9 +100,9 @@ def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], 
         tree = parse_expression(text.strip(), nodes)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
-    is_true(tree, nodes)
+    is_true(tree, nodes)  # raises for an unknown node or field
 
-    def holds(current_nodes: Mapping[str, Any]) -> bool:
+    def holds(current_nodes: Mapping[str, object]) -> bool:
         try:
             return is_true(tree, current_nodes)
         except ConditionError:  # a field has another type or length in this state
@@ -109,7 +111,7 @@ def parse(text: str, nodes: Mapping[str, Any]) -> Callable[[Mapping[str, Any]], 
     return holds
 
 
-def is_true(tree: ast.expr, nodes: Mapping[str, Any]) -> bool:
+def is_true(tree: ast.expr, nodes: Mapping[str, object]) -> bool:
     """Return the truth of an expression; false if it reads a value that the state lacks."""
     try:
         return bool(evaluate(tree, nodes))
@@ -117,7 +119,7 @@ def is_true(tree: ast.expr, nodes: Mapping[str, Any]) -> bool:
         return False
 
 
-def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
+def evaluate(tree: ast.expr, nodes: Mapping[str, object]) -> Any:
     """Return the value of an expression. Raises ConditionError."""
     match tree:
         case ast.Constant(result) if isinstance(result, str | bytes | int | float | None):
@@ -154,7 +156,10 @@ def evaluate(tree: ast.expr, nodes: Mapping[str, Any]) -> Any:
 
 
 def evaluate_comparison(
-    first: ast.expr, comparisons: list[ast.cmpop], others: list[ast.expr], nodes: Mapping[str, Any]
+    first: ast.expr,
+    comparisons: list[ast.cmpop],
+    others: list[ast.expr],
+    nodes: Mapping[str, object],
 ) -> bool:
     """Evaluate a possibly chained comparison, such as `1 < n < 3`."""
     left = evaluate(first, nodes)
@@ -179,6 +184,7 @@ def as_tuples(value: object) -> object:
 
 
 def get_field(record: object, name: str) -> object:
+    """Return `record.name`. Raises MissingValue for None, ConditionError for an unknown field."""
     if record is None:
         raise MissingValue(name)
     known = readable_fields(record)
@@ -189,6 +195,7 @@ def get_field(record: object, name: str) -> object:
 
 
 def get_item(sequence: object, index: object) -> object:
+    """Return `sequence[index]`. Raises MissingValue if another state may have the item."""
     if isinstance(sequence, dict):
         with suppress(TypeError):  # an unhashable key
             if index in sequence:  # indexing a defaultdict would add the key

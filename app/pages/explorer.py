@@ -1,6 +1,9 @@
 """Render the pages of `roamcheck explore`: an execution and the steps that can extend it.
 
-The URL encodes the whole execution, so the browser's history and bookmarks work as usual.
+The URL encodes the whole execution, so the browser's history and bookmarks work as usual. It names
+steps by ids of the explorer's own, because a model is rebuilt with more steps when a handler turns
+out to have more branches, and the indices then shift. Each next step is marked with what a bounded
+look-ahead knows about the selected property.
 """
 
 from __future__ import annotations
@@ -9,8 +12,10 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
+from hashlib import sha256
 from html import escape
 from itertools import count
+from pathlib import Path
 from threading import Lock
 from typing import Any
 from urllib.parse import urlencode
@@ -54,7 +59,6 @@ from roamcheck.nodes.violation import Violation
 from . import page
 from .condition import example_condition, parse
 from .export import view_of
-from .sources import edit_notice
 from .view import Row, TraceView
 
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
@@ -62,6 +66,29 @@ MAX_SEARCH_STATES = 200_000  # when searching for a condition
 MAX_NEXT_STEPS = 40
 MAX_TICKS_PER_CLICK = 1_000
 MAX_RESTORED_NODES = 4_096
+
+
+def file_digests(files: Iterable[str]) -> dict[str, str]:
+    """Return the SHA-256 of each file, or "" for one that cannot be read."""
+    digests = {}
+    for file in files:
+        try:
+            digests[file] = sha256(Path(file).read_bytes()).hexdigest()
+        except OSError:
+            digests[file] = ""
+    return digests
+
+
+def edit_notice(loaded: Mapping[str, str]) -> str:
+    """Return a warning that names the files whose digests differ from `loaded`, or ""."""
+    current = file_digests(loaded)
+    edited = ", ".join(Path(file).name for file in loaded if current[file] != loaded[file])
+    if not edited:
+        return ""
+    return (
+        f"{edited} changed after the model was loaded. This page still shows the old model;"
+        " restart roamcheck explore to load the new one."
+    )
 
 
 def disabled_if_raising(step: Step) -> Step:
@@ -99,7 +126,7 @@ class Explorer:
             self.builder.with_model(self.load)
 
     def load(self, model: Model) -> None:
-        """Use this build of the model from now on."""
+        """Use this build of the model from now on. Steps of earlier builds keep their ids."""
         self.model = model
         self.ids = [
             self.step_ids.setdefault((step.action, step.arguments), len(self.step_ids))
@@ -151,13 +178,12 @@ class Explorer:
 
     def page(self, path: Execution, selected: str, error: str = "") -> str:
         """Return the page that shows the execution `path` and the steps enabled after it."""
-        selected = (
-            selected
-            if selected in (*self.counterexamples, *self.lookaheads)
-            else next(iter([*self.counterexamples, *self.lookaheads]), "")
-        )
+        selectable = [*self.counterexamples, *self.lookaheads]
+        if selected not in selectable:
+            selected = selectable[0] if selectable else ""
         trace = self.trace(path, selected)
-        states, state = trace.vectors, trace.vectors[-1]
+        states = trace.vectors
+        state = trace.vectors[-1]
         successors = [*self.successor_steps(trace)][:MAX_NEXT_STEPS]
         first_visit = states.index(state)
         is_cycle = trace.violation is None and first_visit < len(path.steps)
@@ -172,25 +198,21 @@ class Explorer:
             for s in successors
         ]
         if trace.violation is None:
-            view = self.with_progress_headline(
-                view,
-                path,
-                selected,
-                [m for s, m in zip(successors, marks, strict=True) if s.count == 1],
-            )
+            # A longer wait repeats a tick that is already counted.
+            single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
+            view = self.with_progress_headline(view, path, selected, single_marks)
             view = self.with_earlier_violation(view, states)
         if is_cycle:
             detail = f"This is the same state as after step {first_visit}."
             sentence = f"After {len(path.steps)} steps, the execution has completed a cycle."
             view = replace(view, sentence=sentence, detail=detail, is_failure=False)
+        choices = zip(successors, view.next_rows, marks, strict=True)
         return page.render_page(
             view,
-            self.render_sidebar(path, selected, error, states),
-            self.render_next_steps(
-                path, state, selected, zip(successors, view.next_rows, marks, strict=True)
-            ),
-            self.render_navigation(path, selected),
-            edit_notice(self.digests),
+            side=self.render_sidebar(path, selected, error, states),
+            end=self.render_next_steps(path, state, selected, choices),
+            navigation=self.render_navigation(path, selected),
+            notice=edit_notice(self.digests),
         )
 
     def trace(self, path: Execution, preferred: str = "") -> Trace:
@@ -201,9 +223,9 @@ class Explorer:
         trace = build_trace(self.builder.system, self.model, path, engine="explore")
         if any(step.error for step in trace.steps[:-1]):
             raise UsageError("no step can follow an exception")
-        for name in dict.fromkeys(
-            [NO_EXCEPTION, preferred, *self.counterexamples, *self.lookaheads]
-        ):
+        names = [NO_EXCEPTION, preferred, *self.counterexamples, *self.lookaheads]
+        # `with_violation` raises ReplayMismatch if the trace does not violate the property.
+        for name in dict.fromkeys(names):
             if self.counterexamples.get(name) == path:
                 known = self.traces[name]
                 loop = known.loop_start and position_in(self.model, known, known.loop_start)
@@ -216,9 +238,10 @@ class Explorer:
 
     def successor_steps(self, trace: Trace) -> Iterator[TraceStep]:
         """Yield the steps that can follow the trace, numbered as rows of the chart."""
-        state, has_failed = trace.vectors[-1], trace.steps and trace.steps[-1].error
+        state = trace.vectors[-1]
+        has_failed = trace.steps and trace.steps[-1].error
         indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
-        numbers = count(trace.length + 2)
+        numbers = count(trace.length + 2)  # a heading takes the row after the last step
         # The many partitions come last, so that the limit on next steps hides nothing else.
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
@@ -246,24 +269,25 @@ class Explorer:
 
     def outlook_label(self, state: State, selected: str) -> str:
         """Return a mark such as "can fail" for a state, or "" if the look-ahead is inconclusive."""
-        outlook = (
-            self.lookaheads[selected].outlook_from(state) if selected in self.lookaheads else None
-        )
+        if selected not in self.lookaheads:
+            return ""
+        outlook = self.lookaheads[selected].outlook_from(state)
         return "" if outlook is None else outlook.label
 
     def with_progress_headline(
         self, view: TraceView, path: Execution, selected: str, marks: list[str]
     ) -> TraceView:
         """Return the view with the headline for an execution that shows no violation."""
-        steps, risky = len(path.steps), sum(mark.endswith("fail") for mark in marks)
+        steps = len(path.steps)
+        risky = sum(mark.endswith("fail") for mark in marks)
         position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
         enabled = f"{len(marks)} {'step is' if len(marks) == 1 else 'steps are'} enabled"
-        detail = (
-            f"{enabled}; after {risky} of them “{selected}” can still be violated."
-            if risky
-            else f"{enabled}."
-        )
-        detail = detail if marks else "No step is enabled."
+        if not marks:
+            detail = "No step is enabled."
+        elif risky:
+            detail = f"{enabled}; after {risky} of them “{selected}” can still be violated."
+        else:
+            detail = f"{enabled}."
         return replace(
             view, sentence=f"{position}, no property is violated.", detail=detail, is_failure=False
         )
@@ -348,9 +372,10 @@ class Explorer:
 
     def render_properties(self, path: Execution, states: list[State]) -> str:
         """Return an HTML table that says which properties the execution has violated so far."""
-        rows, violated = [], self.first_violations(states)
+        rows = []
+        violated = self.first_violations(states)
         for name in self.lookaheads:
-            bad = "bad" * (name in violated)
+            bad = "bad" if name in violated else ""
             verdict = f"violated in step {violated[name]}" if name in violated else "holds so far"
             rows.append(f'<tr><td>{self.link(path, name, name)}<td class="{bad}">{verdict}')
         for other in self.model.properties:
@@ -383,9 +408,10 @@ class Explorer:
         state = self.trace(path).vectors[-1]
         holds = parse(condition, self.nodes(state))
 
-        def check(values: tuple[Any, ...]) -> Violation | None:
+        def check(values: State) -> Violation | None:
             return Violation(condition) if holds(self.nodes(values)) else None
 
+        # The shortest counterexample to "the condition is never true" ends in the nearest state.
         all_slots = tuple(range(len(self.model.layout.slots)))
         goal = Property("found", PropertyKind.EVERY_STATE, (Predicate(all_slots, check),))
         model = replace(self.model, initial_states=(state,), properties=(goal,))

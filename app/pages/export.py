@@ -8,21 +8,25 @@ from pathlib import Path
 
 from roamcheck.checker.pubsub.presenter.trace import PubSubPresenter
 from roamcheck.checker.storage.files import read_text, write_text
-from roamcheck.checker.traces.presenter import NodePresenter
 from roamcheck.checker.traces.trace import Trace, TraceStep
 
-from . import network_view, page, pubsub_view, shiviz
+from . import page, shiviz
+from .builder import PagePresenter, build_view
+from .network_presenter import NetworkPagePresenter
+from .pubsub_presenter import PubSubPagePresenter
 from .view import TraceView
 
-# By presenter: how to build a trace's view, and the commands that reproduce the trace.
-VIEW_BUILDERS = {NodePresenter: network_view.build_view, PubSubPresenter: pubsub_view.build_view}
-COMMANDS = {NodePresenter: network_view.commands, PubSubPresenter: pubsub_view.commands}
+
+def page_presenter(trace: Trace) -> PagePresenter:
+    if isinstance(trace.system.presenter, PubSubPresenter):
+        return PubSubPagePresenter(trace)
+    return NetworkPagePresenter(trace)
 
 
 def view_of(trace: Trace, next_steps: Sequence[TraceStep] | None = None) -> TraceView:
     """Return what a page shows of a trace, and of the steps that may follow it."""
     with trace.system.imports():
-        return VIEW_BUILDERS[type(trace.system.presenter)](trace, next_steps)
+        return build_view(page_presenter(trace), next_steps)
 
 
 def render(trace: Trace, form: str, path: Path) -> str:
@@ -32,7 +36,7 @@ def render(trace: Trace, form: str, path: Path) -> str:
         return page.svg(view)
     if form == "shiviz":
         return shiviz.log(view)
-    commands = COMMANDS[type(trace.system.presenter)](trace, path.name)
+    commands = page_presenter(trace).commands(path.name)
     return page.render_trace(view, path.name, read_text(str(path)), commands)
 
 

@@ -26,6 +26,7 @@ class ConnectionBar:
     released: float
 
     def svg(self, y: RowCentre) -> str:
+        """Return a path for the rows while the connection is live, and one for those after."""
         parts = (("live", self.opened, self.ended), ("ended", self.ended, self.released))
         return "".join(
             f'<path class="connection {kind}" d="M{self.x} {y(top):.0f}V{y(bottom):.0f}"/>'
@@ -46,11 +47,15 @@ def connection_bars(
         taken = {bar.x for bar in held.values()}
         positions = (lanes[end.node] + side * BAR_SPACING * column for column in count(1))
         x = next(x for x in positions if x not in taken)
-        label = f"{truncate(end.peer, 8)} " * (len(lanes) > 2) + f"#{end.number}"
-        return ConnectionBar(label, x, side, row, row, row)
+        peer = f"{truncate(end.peer, 8)} " if len(lanes) > 2 else ""
+        return ConnectionBar(f"{peer}#{end.number}", x, side, opened=row, ended=row, released=row)
 
     for row, topology in enumerate(topologies):
-        ends = {c[:3]: c for c in topology.connections if c.node in lanes and c.peer in lanes}
+        ends = {
+            (end.node, end.peer, end.number): end
+            for end in topology.connections
+            if end.node in lanes and end.peer in lanes
+        }
         held = {key: bar for key, bar in held.items() if key in ends}
         for key, end in ends.items():
             if key not in held:

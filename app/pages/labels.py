@@ -84,13 +84,16 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
         if not field_texts:
             items = message if type(message) is tuple and message else (message,)
             return text_labels(" ".join(map(compact, items)))
-        kind, labels = type(message), []
+        kind = type(message)
+        labels = []
         ranked = sorted(field_texts, key=lambda name: -len(variants[kind, name]))
         for count in range(len(ranked), 0, -1):
             kept = [
                 f"{name}={text}" for name, text in field_texts.items() if name in ranked[:count]
             ]
-            labels.append(f"{kind.__name__}({', '.join(kept)}{', …' * (count < len(ranked))})")
+            if count < len(ranked):
+                kept.append("…")
+            labels.append(f"{kind.__name__}({', '.join(kept)})")
         fitting = (label for label in labels if len(label) <= MAX_LABEL)
         return (*fitting, truncate(kind.__name__, MAX_NAME))
 

@@ -6,16 +6,15 @@ import base64
 import html
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from importlib.resources import files
-from typing import Any
 
 from roamcheck.checker.html import escape
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.fates import FATE_TEXTS
 
 from .chart import MARKERS, Chart, fit_chart
-from .view import Topology, TraceView
+from .view import Arrow, Topology, TraceView
 
 ASSETS = files(__package__)
 CONNECTION_LEGEND = (
@@ -33,7 +32,7 @@ def render_trace(view: TraceView, name: str, trace: str, commands: Sequence[str]
     data = base64.b64encode(trace.encode()).decode()
     link = f'<a download="{escape(name)}" href="data:application/jsonl;base64,{data}">'
     markup = "".join(f"<code>{render_command(command)}</code>" for command in commands)
-    end = f'<p class="end {"bad" * view.is_failure}">{escape(view.end)}</p>'
+    end = f'<p class="end {"bad" if view.is_failure else ""}">{escape(view.end)}</p>'
     side = f'<p class="over">To reproduce: {link}save the trace</a>, then</p>{markup}'
     return render_page(view, side, end)
 
@@ -68,16 +67,10 @@ def render_page(
     view: TraceView, side: str, end: str, navigation: str = "", notice: str = ""
 ) -> str:
     """Fill in the page template. `side`, `end` and `navigation` are already HTML."""
-    lanes, last = len(view.lanes), view.last
+    lanes = len(view.lanes)
+    last = view.last
     chart = fit_chart(view)
-    narrow = max(60, min(100, 348 // max(1, lanes)))
-    legend = f"Thick lines carry {view.subject}. " if view.subject else ""
-    if view.point_of_no_return is not None:
-        legend = f"◆ After this step the violation is unavoidable. {legend}"
-    if any(topology.blocked for topology in view.topologies):
-        legend += "The network is partitioned in the shaded rows. "
-    if any(topology.connections for topology in view.topologies):
-        legend += CONNECTION_LEGEND
+    narrow = max(60, min(100, 348 // max(1, lanes)))  # the pitch of the chart for small screens
     sizes = f"--lanes:{lanes};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
     sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
@@ -85,7 +78,7 @@ def render_page(
         "SENTENCE": escape(view.sentence or view.title),
         "DETAIL": escape(view.detail),
         "SETTING": "<br>".join(filter(None, (escape(view.setting), navigation))),
-        "BAD": "bad" * view.is_failure,
+        "BAD": "bad" if view.is_failure else "",
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',
         "SIDE": side,
         "END": end,
@@ -95,9 +88,9 @@ def render_page(
         "WIDE": chart.svg(),
         "NARROW": Chart(view, narrow, chart.row_height).svg(),
         "SIZES": sizes,
-        "BROAD": "broad" * (lanes > 7),
+        "BROAD": "broad" if lanes > 7 else "",
         "LAST": str(last),
-        "LEGEND": escape(legend + LEGEND),
+        "LEGEND": escape(legend(view)),
         "DATA": script_safe_json(script_data(view)),
         "STYLE": stylesheet(),
         "SCRIPT": (ASSETS / "page.js").read_text(encoding="utf-8"),
@@ -108,11 +101,26 @@ def render_page(
     return re.sub(r"\{\{(\w+)\}\}", lambda name: parts[name[1]], template)
 
 
+def legend(view: TraceView) -> str:
+    """Return the explanation of the marks that occur in the chart."""
+    text = ""
+    if view.point_of_no_return is not None:
+        text += "◆ After this step the violation is unavoidable. "
+    if view.subject:
+        text += f"Thick lines carry {view.subject}. "
+    if any(topology.blocked for topology in view.topologies):
+        text += "The network is partitioned in the shaded rows. "
+    if any(topology.connections for topology in view.topologies):
+        text += CONNECTION_LEGEND
+    return text + LEGEND
+
+
 def lane_headers(view: TraceView) -> Iterator[str]:
     """Yield the button above each lifeline."""
     limit = 13 if len(view.lanes) <= 5 else 8
     for name in view.lanes:
-        kind, half = view.kinds[name], limit // 2
+        kind = view.kinds[name]
+        half = limit // 2
         label = name if len(name) <= limit else f"{name[:half]}…{name[-half + 1 :]}"
         markup = f'data-node="{html.escape(name)}" title="{escape(name)}"'
         yield f'<button class="{kind}" {markup}>{escape(label)}</button>'
@@ -139,19 +147,19 @@ def step_items(view: TraceView) -> Iterator[str]:
 # ---- data for page.js ----------------------------------------------------------------------------
 
 
-def script_safe_json(data: Any) -> str:
+def script_safe_json(data: object) -> str:
     """Return JSON that cannot close the <script> element that contains it."""
     text = json.dumps(data, ensure_ascii=False, separators=(",", ":"))
     return escape_controls(text).replace("<", "\\u003c")
 
 
-def script_data(view: TraceView) -> dict[str, Any]:
-    """Return the data for page.js. Node states and topologies are included only when they
-    change.
-    """
-    steps, previous_tables, previous_net = [], dict[str, Any](), dict[str, Any]()
+def script_data(view: TraceView) -> dict[str, object]:
+    """Return the data for page.js. A step has only the node states and topology that it changes."""
+    steps = []
+    previous_tables: Mapping[str, object] = {}
+    previous_net: Mapping[str, object] = {}
     for row, tables, topology in zip(view.rows, view.tables, view.topologies, strict=True):
-        current_tables, current_net = dict(tables), topology_data(topology)
+        net = topology_data(topology)
         steps.append(
             {
                 "headline": row.headline,
@@ -161,19 +169,12 @@ def script_data(view: TraceView) -> dict[str, Any]:
                 "actor": row.actor,
                 "time": row.time,
                 "isLocal": row.is_local,
-                "state": {
-                    name: table
-                    for name, table in current_tables.items()
-                    if previous_tables.get(name) != table
-                },
-                "net": {
-                    key: value
-                    for key, value in current_net.items()
-                    if previous_net.get(key) != value
-                },
+                "state": changed_items(previous_tables, tables),
+                "net": changed_items(previous_net, net),
             }
         )
-        previous_tables, previous_net = current_tables, current_net
+        previous_tables = tables
+        previous_net = net
     return {
         "steps": steps,
         "numbers": view.step_numbers,
@@ -183,26 +184,32 @@ def script_data(view: TraceView) -> dict[str, Any]:
         "subscribers": view.subscribers,
         "kind": view.kinds,
         "subscriber": view.selected_subscriber,
-        "messages": [
-            [
-                m.sender,
-                m.receiver,
-                arrow.labels[-1],
-                arrow.full,
-                m.sent_at,
-                m.ended_at,
-                FATE_TEXTS[m.fate],
-                m.returned_at,
-                arrow.is_highlighted,
-                [[name, ", ".join(items) or "–"] for name, items in arrow.fields],
-            ]
-            for arrow in view.arrows
-            for m in (arrow.message,)
-        ],
+        "messages": [*map(message_data, view.arrows)],
     }
 
 
-def topology_data(topology: Topology) -> dict[str, Any]:
+def changed_items(old: Mapping[str, object], new: Mapping[str, object]) -> dict[str, object]:
+    return {key: value for key, value in new.items() if old.get(key) != value}
+
+
+def message_data(arrow: Arrow) -> list[object]:
+    """Return a message as the array that page.js unpacks by position."""
+    message = arrow.message
+    return [
+        message.sender,
+        message.receiver,
+        arrow.labels[-1],
+        arrow.full,
+        message.sent_at,
+        message.ended_at,
+        FATE_TEXTS[message.fate],
+        message.returned_at,
+        arrow.is_highlighted,
+        [[name, ", ".join(items) or "–"] for name, items in arrow.fields],
+    ]
+
+
+def topology_data(topology: Topology) -> dict[str, object]:
     return {
         "links": topology.links,
         "follows": topology.follows,

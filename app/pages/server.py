@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from secrets import token_urlsafe
 from socketserver import ThreadingMixIn
-from typing import Any
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 import bottle
@@ -39,7 +38,7 @@ class ThreadingServer(ThreadingMixIn, WSGIServer):
 class QuietRequestHandler(WSGIRequestHandler):
     """A request handler that writes no access log."""
 
-    def log_message(self, format: str, *args: Any) -> None:
+    def log_message(self, format: str, *args: object) -> None:
         pass
 
 
@@ -55,11 +54,9 @@ def serve(
     server = make_server(
         "127.0.0.1", port, build_app(explorer, token), ThreadingServer, QuietRequestHandler
     )
-    path = (
-        explorer.root
-        if start is None
-        else explorer.address(path_in(explorer.model, start), start.property or "")
-    )
+    path = explorer.root
+    if start is not None:
+        path = explorer.address(path_in(explorer.model, start), start.property or "")
     return server, f"http://127.0.0.1:{server.server_port}{path}"
 
 
@@ -79,6 +76,7 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
         bottle.response.headers.update(HEADERS)
 
     def respond(render: Callable[[Execution, str], object]) -> object:
+        # Checking the host defeats DNS rebinding, by which a web site could reach this server.
         host, _, _ = bottle.request.get_header("Host", "").partition(":")
         if host not in ("127.0.0.1", "localhost"):
             bottle.abort(403, "Open this page through 127.0.0.1 or localhost.")

@@ -31,11 +31,9 @@ def event_text(text: str) -> str:
 
 def affected_nodes(view: TraceView, index: int) -> list[str]:
     """Return a row's actor, and the nodes that it connects, disconnects, partitions or heals."""
-    row, before, after = (
-        view.rows[index],
-        view.topologies[max(index - 1, 0)],
-        view.topologies[index],
-    )
+    row = view.rows[index]
+    before = view.topologies[max(index - 1, 0)]
+    after = view.topologies[index]
     pairs = sorted({*before.blocked} ^ {*after.blocked})
     if row.link and row.link_label:
         pairs.append(row.link)
@@ -43,7 +41,7 @@ def affected_nodes(view: TraceView, index: int) -> list[str]:
 
 
 def log(view: TraceView) -> str:
-    """Return the two header lines, then two lines for each step of a node."""
+    """Return the two header lines, then each step of a node and its vector clock, on two lines."""
     clocks: dict[str, dict[str, int]] = defaultdict(dict)
     sent: dict[tuple[str, int], dict[str, int]] = {}  # the clock of a sender at a step
     lines = [PARSER, ""]
@@ -53,7 +51,8 @@ def log(view: TraceView) -> str:
         sending = [a.message.sender for a in view.arrows if a.message.sent_at == number]
         text = event_text(f"{row.headline} (t = {row.time})" if row.time else row.headline)
         for node in dict.fromkeys([*affected_nodes(view, number), *sending]):
-            clock, host = clocks[node], host_name(node)
+            clock = clocks[node]
+            host = host_name(node)
             for message in arriving:
                 if message.receiver == node:
                     for name, count in sent.get((message.sender, message.sent_at), {}).items():

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import accumulate
 
-from roamcheck.checker.explorer.outlook import Lookahead
-from roamcheck.checker.traces.fates import TrackedMessage, consume_message
-from roamcheck.checker.traces.links import ConnectionEnd, LinkSlots
-from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.model.interface import Model, Property, PropertyKind, State
+from roamcheck.checker.traces.fates import TrackedMessage
+from roamcheck.checker.traces.links import ConnectionEnd
 
-MAX_LANES = 9  # lifelines that fit on a page
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it
 
 
@@ -105,68 +101,6 @@ class TraceView:
         return [*accumulate(row.steps for row in self.rows)]
 
 
-def active_nodes(arrows: Sequence[Arrow], rows: Sequence[Row], named: set[str]) -> set[str]:
-    """Return the nodes that send, receive or act, plus those in `named`."""
-    ends = {end for arrow in arrows for end in (arrow.message.sender, arrow.message.receiver)}
-    link_ends = {end for row in rows for end in row.link or ()}
-    return ends | link_ends | {row.actor for row in rows if row.actor is not None} | named
-
-
-def choose_lanes(names: tuple[str, ...], active: set[str], is_interactive: bool) -> tuple[str, ...]:
-    """Return the nodes that get a lifeline. The explorer shows all, so that none moves later."""
-    if is_interactive and len(names) <= MAX_LANES:
-        return names
-    return tuple(name for name in names if name in active) or names[:MAX_LANES]
-
-
 def truncate(text: str, limit: int) -> str:
     """Shorten text to at most `limit` characters, ending in an ellipsis."""
     return text if len(text) <= limit else f"{text[: limit - 1]}…"
-
-
-def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tuple[str, str], ...]:
-    """Return each (node, peer) whose link is down although the node has not yet detected it."""
-    slots = zip(model.layout.slots, state, strict=True)
-    flags = {spec.name for spec, value in slots if value is True}
-    # Networks and scenarios name these slots differently.
-    return tuple(
-        (u, v) for u in nodes for v in nodes if flags & {f"fallen {u}→{v}", f"fallen {u}–{v}"}
-    )
-
-
-def extend_to_next_steps(messages: Sequence[TrackedMessage], steps: Sequence[TraceStep]) -> None:
-    """End each message in flight at the first of the explorer's next steps that consumes it."""
-    for step in steps:
-        pending = [message for message in messages if message.ended_at is None]
-        consume_message(LinkSlots.of(step.model), step, pending)
-
-
-def property_of(trace: Trace) -> Property | None:
-    """Return the trace's property; None for a plain execution or an exception."""
-    return next((prop for prop in trace.model.properties if prop.name == trace.property), None)
-
-
-def point_of_no_return(trace: Trace) -> int | None:
-    """Return the first step after which the violation is unavoidable, if it is known."""
-    prop = property_of(trace)
-    return None if prop is None else Lookahead(trace.model, prop).point_of_no_return(trace.vectors)
-
-
-def end_caption(trace: Trace) -> str:
-    """Return the caption below the last step, which says why the trace ends there."""
-    if trace.violation is None:
-        return "End of the trace"
-    if trace.loop_start is not None:
-        return f"↻ Repeats forever from step {trace.loop_start + 1}."
-    if (prop := property_of(trace)) is None:
-        return "✗ A handler raises an exception."
-    match prop.kind:
-        case PropertyKind.REACHABILITY:
-            return "✓ The goal is reached."
-        case PropertyKind.EVERY_STATE:
-            return "✗ The invariant is violated in this state."
-        case PropertyKind.QUIESCENT:  # moves may remain
-            return "✗ Violated in this quiescent state."
-        case PropertyKind.RECURRENT | PropertyKind.STABILIZATION:
-            return "↻ This can recur forever."
-    return "✗ The execution can end here."

@@ -21,7 +21,7 @@ import pytest
 
 from roamcheck import ALL, Network, System, Tell, Trace, check, load, replay
 from roamcheck.app.pages import export as page_export
-from roamcheck.app.pages import network_view, page, pubsub_view, shiviz
+from roamcheck.app.pages import page, shiviz
 from roamcheck.app.pages.condition import ConditionError, example_condition, parse
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.explorer.outlook import Lookahead
@@ -43,7 +43,7 @@ TRACES = sorted((Path(__file__).parents[3] / "traces").glob("*.jsonl"))
 def test_chart_has_a_cross_per_lost_or_dropped_message(path: Path) -> None:
     trace = replay(path)
     text = str(trace)
-    svg = page.svg(pubsub_view.build_view(trace))
+    svg = page.svg(page_export.view_of(trace))
     missing_events = svg.count(">no e")  # a cross marks the subscriber that misses an event
     link_failures = svg.count(">link down<")
     crosses = svg.count('class="cross"') - missing_events - link_failures
@@ -81,7 +81,7 @@ def test_chart_and_text_of_a_random_trace_agree(
     system = load(scenario, protocol="mft-pubsub-r", reading=reading, world="ideal")
     random_trace(system, seed).save(tmp_path / "trace.jsonl")
     trace = replay(tmp_path / "trace.jsonl")
-    text, view = str(trace), pubsub_view.build_view(trace)
+    text, view = str(trace), page_export.view_of(trace)
     ends = [arrow.message.fate for arrow in view.arrows]
     assert ends.count("gone") + ends.count("returned") == text.count("is dropped with the link")
     assert ends.count("lost") == text.count("the radio loses")
@@ -92,7 +92,7 @@ def test_chart_and_text_of_a_random_trace_agree(
 @pytest.mark.parametrize("links", [{"duplicates": ALL, "order": "any"}, {"duplicates": 1}])
 def test_unfinished_chart_arrows_match_the_messages_in_flight(links: Any, seed: int) -> None:
     trace = random_trace(load(replace(network_of("cafe"), losses=1, **links)), seed)
-    arrows = network_view.build_view(trace).arrows
+    arrows = page_export.view_of(trace).arrows
     held = len(trace.states[-1].in_flight)
     assert sum(arrow.message.ended_at is None for arrow in arrows) == held
 
@@ -209,12 +209,12 @@ def hostile_trace() -> Trace:
 
 
 def hostile_page() -> str:
-    view = network_view.build_view(hostile_trace())
+    view = page_export.view_of(hostile_trace())
     return page.render_trace(view, f"{HOSTILE}.jsonl", HOSTILE, [f"roamcheck replay {HOSTILE}"])
 
 
 def test_trace_page_labels_a_lost_message_as_lost() -> None:
-    view = network_view.build_view(check(load(CAFE, losses=1)).traces["arrives"])
+    view = page_export.view_of(check(load(CAFE, losses=1)).traces["arrives"])
     assert "news is lost" in [row.brief for row in view.rows]
     assert sorted(arrow.message.fate for arrow in view.arrows) == ["gone", "lost"]
 
@@ -228,7 +228,7 @@ def test_trace_page_escapes_html_in_node_names() -> None:
 
 def test_shiviz_export_gives_each_event_a_vector_clock() -> None:
     trace = hostile_trace()
-    lines = shiviz.log(network_view.build_view(trace)).splitlines()[2:]
+    lines = shiviz.log(page_export.view_of(trace)).splitlines()[2:]
     clocks = [json.loads(re.fullmatch(r"\S* (\{.*\})", line)[1]) for line in lines[1::2]]  # type: ignore[index]
     assert len(lines) == 2 * trace.length
     assert clocks[-1] == {shiviz.host_name(HOSTILE): 1, "b": 1}

@@ -13,9 +13,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from roamcheck import Network, Tell, check, load
-from roamcheck.app.pages.explorer import Explorer
+from roamcheck.app.pages.explorer import Explorer, file_digests
 from roamcheck.app.pages.server import serve
-from roamcheck.app.pages.sources import file_digests
 from roamcheck.checker.traces.replay import Execution, why_disabled
 from support.networks import Lamp, Worker
 

@@ -1,0 +1,198 @@
+"""Build the `TraceView` of a trace.
+
+`build_view` does what all models share: it numbers the rows, follows each message into the steps
+that may come next, chooses the lifelines and finds the critical step. A `PagePresenter` supplies
+what differs between a user's network and the published protocols.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from bisect import bisect_left
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from roamcheck.checker.explorer.outlook import Lookahead
+from roamcheck.checker.traces.fates import TrackedMessage, consume_message
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.model.interface import Model, Property, PropertyKind, State
+
+from .view import INITIAL_ROW, Arrow, Row, Table, Topology, TraceView
+
+MAX_LANES = 9  # lifelines that fit on a page
+
+
+class Captions(NamedTuple):
+    """The text above the chart; see `TraceView`."""
+
+    title: str
+    sentence: str
+    detail: str
+    setting: str
+
+
+class NodeLayout(NamedTuple):
+    """The nodes of a trace, in the orders in which the page draws them."""
+
+    kinds: Mapping[str, str]  # see `TraceView`
+    diagram_order: tuple[str, ...]
+    lane_order: tuple[str, ...]
+    in_violation: set[str]  # these get a lifeline even if they take no step
+
+
+class PagePresenter(ABC):
+    """Describes one trace for its page, as the model's `Presenter` does for the terminal."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.trace = trace
+        self.violation_values = dict(trace.violation.values) if trace.violation else {}
+
+    @abstractmethod
+    def captions(self, messages: list[TrackedMessage]) -> Captions: ...
+
+    @abstractmethod
+    def node_layout(self) -> NodeLayout: ...
+
+    @abstractmethod
+    def row(self, step: TraceStep) -> Row: ...
+
+    @abstractmethod
+    def arrows(self, messages: list[TrackedMessage]) -> tuple[Arrow, ...]: ...
+
+    @abstractmethod
+    def topology(self, state: State) -> Topology: ...
+
+    @abstractmethod
+    def node_tables(self, state: State) -> dict[str, Table]: ...
+
+    @abstractmethod
+    def commands(self, file_name: str) -> list[str]:
+        """Return the commands that reproduce the trace, which is stored in `file_name`."""
+
+    def critical_step(self) -> int | None:
+        """Return the first step after which the violation is unavoidable, if it is known."""
+        if (prop := property_of(self.trace)) is None:
+            return None
+        return Lookahead(self.trace.model, prop).point_of_no_return(self.trace.vectors)
+
+    def annotate(self, view: TraceView) -> TraceView:
+        """Return the finished view, with the fields that only this family of models has."""
+        return view
+
+
+def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None) -> TraceView:
+    """Return the view of a trace. Only the explorer passes the `next_steps` that may follow it."""
+    trace = presenter.trace
+    steps = trace.merged_steps
+    states = [trace.vectors[0], *(step.after for step in steps)]
+    numbers = [0, *(step.number for step in steps)]
+    messages = messages_by_row(trace, next_steps or (), numbers)
+    arrows = presenter.arrows(messages)
+    rows = (INITIAL_ROW, *map(presenter.row, steps))
+    next_rows = tuple(map(presenter.row, next_steps or ()))
+    topologies = tuple(map(presenter.topology, states))
+
+    nodes = presenter.node_layout()
+    active = active_nodes(arrows, (*rows, *next_rows), topologies) | nodes.in_violation
+    title, sentence, detail, setting = presenter.captions(messages)
+    critical_row = None
+    if (critical_step := presenter.critical_step()) is not None:
+        critical_row = row_of(numbers, critical_step)
+        detail += f" Unavoidable after step {critical_step}: {rows[critical_row].headline}."
+    view = TraceView(
+        title=title,
+        sentence=sentence,
+        detail=detail.strip(),
+        setting=setting,
+        end=end_caption(trace),
+        rows=rows,
+        arrows=arrows,
+        kinds=nodes.kinds,
+        order=nodes.diagram_order,
+        lanes=choose_lanes(nodes.lane_order, active, is_interactive=next_steps is not None),
+        topologies=topologies,
+        tables=tuple(map(presenter.node_tables, states)),
+        is_failure=trace.violation is not None and not trace.is_witness,
+        loop=trace.loop_start and row_of(numbers, trace.loop_start),
+        point_of_no_return=critical_row,
+        next_rows=next_rows,
+    )
+    return presenter.annotate(view)
+
+
+def row_of(numbers: Sequence[int], step: int) -> int:
+    """Return the row of a step, or of one that may follow. `numbers` has each row's last step."""
+    beyond_the_end = max(0, step - numbers[-1] - 1)  # each next step has a row of its own
+    return bisect_left(numbers, step) + beyond_the_end
+
+
+def messages_by_row(
+    trace: Trace, next_steps: Sequence[TraceStep], numbers: Sequence[int]
+) -> list[TrackedMessage]:
+    """Return the trace's messages, with rows in place of step numbers.
+
+    A message in flight ends at the first of the `next_steps` that consumes it.
+    """
+    messages = trace.system.presenter.messages(trace)
+    for step in next_steps:
+        in_flight = [message for message in messages if message.ended_at is None]
+        consume_message(LinkSlots.of(step.model), step, in_flight)
+    for message in messages:
+        message.sent_at = row_of(numbers, message.sent_at)
+        message.ended_at = message.ended_at and row_of(numbers, message.ended_at)
+        message.returned_at = message.returned_at and row_of(numbers, message.returned_at)
+    return messages
+
+
+def active_nodes(
+    arrows: Sequence[Arrow], rows: Sequence[Row], topologies: Sequence[Topology]
+) -> set[str]:
+    """Return the nodes that act, send, receive, gain or lose a link, or are partitioned."""
+    pairs = [(arrow.message.sender, arrow.message.receiver) for arrow in arrows]
+    pairs += [row.link for row in rows if row.link]
+    pairs += [pair for topology in topologies for pair in topology.blocked]
+    actors = {row.actor for row in rows if row.actor is not None}
+    return actors.union(*pairs)
+
+
+def choose_lanes(names: tuple[str, ...], active: set[str], is_interactive: bool) -> tuple[str, ...]:
+    """Return the nodes that get a lifeline. The explorer shows all, so that none moves later."""
+    if is_interactive and len(names) <= MAX_LANES:
+        return names
+    return tuple(name for name in names if name in active) or names[:MAX_LANES]
+
+
+def property_of(trace: Trace) -> Property | None:
+    """Return the trace's property; None for a plain execution or an exception."""
+    return next((prop for prop in trace.model.properties if prop.name == trace.property), None)
+
+
+def end_caption(trace: Trace) -> str:
+    """Return the caption below the last step, which says why the trace ends there."""
+    if trace.violation is None:
+        return "End of the trace"
+    if trace.loop_start is not None:
+        return f"↻ Repeats forever from step {trace.loop_start + 1}."
+    if (prop := property_of(trace)) is None:
+        return "✗ A handler raises an exception."
+    match prop.kind:
+        case PropertyKind.REACHABILITY:
+            return "✓ The goal is reached."
+        case PropertyKind.EVERY_STATE:
+            return "✗ The invariant is violated in this state."
+        case PropertyKind.QUIESCENT:  # moves may remain
+            return "✗ Violated in this quiescent state."
+        case PropertyKind.RECURRENT | PropertyKind.STABILIZATION:
+            return "↻ This can recur forever."
+    return "✗ The execution can end here."
+
+
+def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tuple[str, str], ...]:
+    """Return each (node, peer) whose link is down although the node has not yet detected it."""
+    slots = zip(model.layout.slots, state, strict=True)
+    set_flags = {spec.name for spec, value in slots if value is True}
+    # Networks and scenarios name these slots differently.
+    return tuple(
+        (u, v) for u in nodes for v in nodes if set_flags & {f"fallen {u}→{v}", f"fallen {u}–{v}"}
+    )

@@ -1,0 +1,232 @@
+"""What the page of a user-defined network shows: steps as the changes that they make to nodes."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from pathlib import Path
+
+from roamcheck.checker.traces import fates
+from roamcheck.checker.traces.changes import Change, diff_values, display_value
+from roamcheck.checker.traces.display import display_violation
+from roamcheck.checker.traces.elapsed import format_seconds, is_tick
+from roamcheck.checker.traces.fault_text import (
+    connection_changes,
+    is_one_way,
+    timer_changes,
+    timer_deadlines,
+)
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.verdicts.failures import user_frames
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.interface import NodeState, method_of
+
+from .builder import Captions, NodeLayout, PagePresenter, half_open_ends
+from .labels import compact, field_table, message_labels, shorten_enums, text_labels
+from .view import Arrow, Row, Table, Topology, truncate
+
+
+class NetworkPagePresenter(PagePresenter):
+    def captions(self, messages: list[fates.TrackedMessage]) -> Captions:
+        sentence, detail = describe_outcome(self.trace)
+        return Captions(
+            title=" · ".join(filter(None, (self.trace.model.name, self.trace.property))),
+            sentence=sentence,
+            detail=detail,
+            setting=" · ".join(self.trace.system.heading()[1:]),
+        )
+
+    def node_layout(self) -> NodeLayout:
+        names = tuple(node_states(self.trace.model, self.trace.vectors[0]))
+        return NodeLayout(
+            kinds=dict.fromkeys(names, "node"),
+            diagram_order=names,
+            lane_order=names,
+            in_violation=self.violation_values.keys() & names,
+        )
+
+    def row(self, step: TraceStep) -> Row:
+        """Return a step's row, with the changes that it makes to the nodes."""
+        arguments = step.arguments
+        source, target = arguments.get("from"), arguments.get("to")
+        headline = str(step)
+        if type(step.consumed) is tuple:
+            headline = headline.replace(display_value(step.consumed), compact(step.consumed))
+        headline = shorten_enums(headline)
+        # The arrow already shows the sender.
+        brief = headline.replace(f" from {source} to {target}", "").replace(f" from {source}", "")
+        actor = arguments.get("who") or arguments.get("node") or target
+        is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
+        has_unknown_input = step.error is not None and step.consumed is None
+        row = Row(
+            headline=truncate(headline, 300),
+            brief=truncate(brief + cut_off_note(step), 120),
+            actor=None if step.action == "lose" or is_dropped else actor,
+            is_local=has_unknown_input or step.action not in (*fates.DELIVERIES, "return", "lose"),
+            changes=tuple(truncate(shorten_enums(line), 400) for line in change_lines(step)),
+            badge=badge_text(step),
+            steps=step.count,
+            time="" if step.time is None else format_seconds(step.time),
+            is_tick=is_tick(step.step),
+        )
+        return row if step.error is not None else with_link(row, step)
+
+    def arrows(self, messages: list[fates.TrackedMessage]) -> tuple[Arrow, ...]:
+        """Return an arrow per message. Labels name the connection if a node has had several."""
+        labels = message_labels([message.payload for message in messages])
+        arrows = tuple(map(build_arrow, messages, labels))
+        has_reconnected = any(message.connection for message in messages)  # numbered from 0
+        return tuple(map(with_connection, arrows)) if has_reconnected else arrows
+
+    def topology(self, state: State) -> Topology:
+        """Return the links, partitions, connections and crashed nodes, omitting monitors."""
+        model = self.trace.model
+        nodes = {
+            name: value
+            for name, value in node_states(model, state).items()
+            if not is_monitor(value.node)
+        }
+        slots = LinkSlots.of(model)
+        connections = tuple(c for c in slots.connections(state) if {c.node, c.peer} <= nodes.keys())
+        blocked = tuple(ends for ends in slots.blocked(state) if {*ends} <= nodes.keys())
+        connected = {(c.node, c.peer) for c in connections}
+        live = {(c.node, c.peer) for c in connections if c.is_live}
+        half_open = (*half_open_ends(model, state, [*nodes]), *sorted(connected - live))
+        links = {
+            (min(name, peer), max(name, peer))
+            for name, value in nodes.items()
+            for peer in value.links
+            if peer != name and peer in nodes and (name, peer) not in half_open
+        }
+        crashed = tuple(name for name, value in nodes.items() if not value.up)
+        return Topology(
+            tuple(sorted(links)),
+            crashed=crashed,
+            half_open=half_open,
+            blocked=blocked,
+            connections=connections,
+        )
+
+    def node_tables(self, state: State) -> dict[str, Table]:
+        """Return the fields of each node, with extra rows for its timers and a crash."""
+        tables = {}
+        for name, value in node_states(self.trace.model, state).items():
+            deadlines = timer_deadlines(self.trace.model, value)
+            tables[name] = field_table(value.node)
+            tables[name] += [(f"timer {timer}", [due]) for timer, due in deadlines.items()]
+            if not value.up:
+                tables[name].append(("status", ["crashed"]))
+        return tables
+
+    def commands(self, file_name: str) -> list[str]:
+        target = Path(str(self.trace.system.required_target))
+        model = target.name if target.is_absolute() else target
+        return [f"roamcheck replay {file_name} --model {model}"]
+
+    def critical_step(self) -> int | None:
+        return super().critical_step() if self.trace.loop_start is None else None
+
+
+def describe_outcome(trace: Trace) -> tuple[str, str]:
+    """Return the page's headline, and a sentence with the violation's values."""
+    if trace.violation is None or trace.property is None:
+        return "", ""
+    name = trace.property.replace("_", " ")
+    violation = display_violation(trace.violation)
+    values = [f"{key} = {truncate(shorten_enums(text), 200)}" for key, text in violation.values]
+    subject = violation.conjunct or name
+    if violation != trace.violation:  # a built-in text, which does not name the property
+        subject = name
+        values.insert(0, violation.conjunct.capitalize())
+    headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."
+    return headline, "; ".join(values) + "." if values else ""
+
+
+def change_lines(step: TraceStep) -> list[str]:
+    """Return what a step changes in the nodes, or the traceback if it raises."""
+    before, after = node_states(step.model, step.before), node_states(step.model, step.after)
+    changes = [
+        Change(name, text) for name in before for text in diff_values(before[name], after[name])
+    ]
+    if step.error is None:
+        changes += (*timer_changes(step), *connection_changes(step))
+    frames = user_frames(step.error) if step.error else ()
+    traceback = [frame.split(f"site-packages{os.sep}", 1)[-1].strip() for frame in frames]
+    return [*map(str, changes), *traceback]
+
+
+def node_states(model: Model, state: State) -> dict[str, NodeState]:
+    """Return each node with its links and crash status, by name."""
+    slots = zip(model.layout.slots, state, strict=True)
+    return {spec.name: value for spec, value in slots if isinstance(value, NodeState)}
+
+
+def cut_off_note(step: TraceStep) -> str:
+    """Count the messages that a step cuts off, which tells its alternatives apart."""
+    counts = ", ".join(
+        f"{len(removed)} message{'s' * (len(removed) > 1)} to {receiver}"
+        for (_, receiver, number), removed, _ in fates.queue_changes(LinkSlots.of(step.model), step)
+        if removed and number is not None
+    )
+    return f", cutting off {counts}" if counts else ""
+
+
+def with_link(row: Row, step: TraceStep) -> Row:
+    """Return the row with a line between two nodes, if the step connects or disconnects them."""
+    match step.action, step.arguments:
+        case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
+            return replace(row, link=(a, b), link_label=step.action.removeprefix("connection "))
+        case "relink", {"node": node}:
+            slots = LinkSlots.of(step.model)
+            changed = {*slots.connections(step.after)} ^ {*slots.connections(step.before)}
+            if len(ends := [end for end in changed if end.node == node]) == 1:
+                is_up = ends[0] in slots.connections(step.after)
+                label = "connect" if is_up else "close"
+                return replace(row, link=(node, ends[0].peer), is_link_up=is_up, link_label=label)
+    return row
+
+
+def badge_text(step: TraceStep) -> str:
+    """Return a few words for the actor's lifeline, or "" if the headline is short enough."""
+    if step.error is not None:
+        return "raises"
+    match step.action, step.arguments:
+        case "tell", {"message": message}:
+            return f"input {truncate(message.partition('(')[0] or message, 16)}"
+        case (("timeout" | "timeout too early"), _):
+            return f"timer {compact(step.consumed)}"
+        case "act", _:
+            return message_labels([step.consumed])[0][-1]
+        case "partition", {"a": a, "b": b}:
+            return f"{a} {'↛' if is_one_way(step) else '|'} {b}"
+        case "heal", _:
+            return "heal"
+        case "notice", {"connection": number}:
+            return f"#{number} down"
+        case "notice", {"of": peer}:
+            return f"link to {peer} down"
+        case "walk", {"leaves": _, "joins": peer}:
+            return f"moves to {peer}"
+    return ""
+
+
+def with_connection(arrow: Arrow) -> Arrow:
+    """Return the arrow with its connection's number in its labels."""
+    if (number := arrow.message.connection) is None:
+        return arrow
+    labels = tuple(f"{label} #{number}" for label in arrow.labels)
+    return replace(arrow, labels=labels, full=f"{arrow.full} on connection {number}")
+
+
+def build_arrow(message: fates.TrackedMessage, labels: tuple[str, ...]) -> Arrow:
+    """Return a message's arrow. The user's own description takes the place of `labels`."""
+    payload = message.payload
+    if text := message.description:
+        return Arrow(message, text_labels(text), truncate(text, 300), field_table(payload))
+    return Arrow(message, labels, truncate(compact(payload), 300), field_table(payload))
+
+
+def is_monitor(node: object) -> bool:
+    """Return whether the node observes all traffic, for which it needs no links."""
+    return method_of(node, "sent") is not None or method_of(node, "arrived") is not None

@@ -1,0 +1,368 @@
+"""What the page of a publish/subscribe scenario shows: routes, events and executed pseudocode."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import asdict, is_dataclass, replace
+from typing import cast
+
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
+from roamcheck.checker.pubsub.coverage.instrumentation import source
+from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
+from roamcheck.checker.pubsub.coverage.line_tags import executable_tags, executed
+from roamcheck.checker.pubsub.presenter import explanations
+from roamcheck.checker.pubsub.presenter.changes import format_history
+from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.traces import fates
+from roamcheck.checker.traces.changes import Change
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.model.interface import State
+from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
+from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.model.scenario.data import BROKERS_APART
+from roamcheck.spec.messages import KINDS, describe, format_hops
+from roamcheck.spec.protocols import OVERLAY
+from roamcheck.spec.state import Broker, Publisher, Subscriber
+
+from .builder import Captions, NodeLayout, PagePresenter, half_open_ends
+from .labels import named_fields
+from .view import Arrow, Row, Table, Topology, TraceView, truncate
+
+WORD = r"[\w-]+"  # the name of a node or an event
+NODE_KINDS = {Broker: "broker", Subscriber: "subscriber", Publisher: "publisher"}
+CHANGE_REWRITES = (  # from the papers' notation to a phrase that follows the node's name
+    (r"R \(\S+, (\S+) → (\S+), \1\)", r"now reaches \1 through \2, no longer directly"),
+    (r"R \(\S+, (\S+) → (\S+), \2\)", r"now reaches \2 directly, no longer through \1"),
+    (r"R \((\S+), (\S+) → (\S+), (\S+)\)", r"now reaches \4 through \3, no longer through \2"),
+    (r"R \+ \((\S+), (\S+), (\S+)\)", r"adds a route: \1 of \3 via \2"),
+    (r"R − \((\S+), (\S+), (\S+)\)", r"removes the route for \1 of \3"),
+    (r"T\((\S+)\) \((\d+), (\S+)\) → \(\2, (\S+)\)", r"changes the hop count of \1 from \3 to \4"),
+    (r"T\((\S+)\) \((\d+), \S+\) → \((\d+), (\S+)\)", r"records timestamp \3 and \4 hops for \1"),
+    (r"Q\((\S+)\) (\[.*\]) → (\[.*\])", r"changes its queue for \1 from \2 to \3"),
+    (r"owed \+ (\S+)", r"now expects \1"),
+    (r"owed − (\S+)", r"no longer expects \1"),
+    (r"received (\S+)", r"receives \1"),
+    (r"t \d+ → (\d+)", r"advances its timestamp to \1"),
+)
+BRIEF_REWRITES = (  # from a headline to its short form beside the chart
+    (r"(\S+ receives .*) from \S+", r"\1"),
+    (r"the radio loses (.*) from \S+ to \S+", r"the radio loses \1"),
+    (r"(\S+ joins \S+), .*", r"\1"),
+    (r"(\S+ round) from \S+ to \S+ (is delayed)", r"\1 \2"),
+    (r"half the period is over: .*", r"half the period is over"),
+    (r"the heartbeat of the new leader reaches (\S+), .*", r"\1 reverses its next hop"),
+    (r"the timer of (\S+) for (\S+) .*", r"\1 retransmits to \2"),
+    (r"(\S+) detects that its link to (\S+) is down", r"\1 detects link to \2 down"),
+    (r"(\S+) learns that (.*) was not delivered to \S+", r"\1 gets \2 back"),
+)
+REDUNDANT_CHANGES = r"N|C|publishers|P\(|greets"  # already shown by the topology or an arrow
+
+
+class PubSubPagePresenter(PagePresenter):
+    def __init__(self, trace: Trace) -> None:
+        super().__init__(trace)
+        self.config = config_of(trace)
+        self.subject = explanations.violation_subject(trace)
+        self.nodes = trace.system.presenter.nodes(trace.model, trace.vectors[0])
+        self.subscribers = [name for name, v in self.nodes.items() if isinstance(v, Subscriber)]
+        self.code: dict[str, str] = {}  # the pseudocode lines that the rows so far execute
+
+    def captions(self, messages: list[fates.TrackedMessage]) -> Captions:
+        trace = self.trace
+        scenario = self.config.scenario
+        explanation = explanations.explain_violation(trace, messages)
+        return Captions(
+            title=" · ".join(filter(None, (scenario.name, self.config.protocol, trace.property))),
+            sentence=explanation.sentence,
+            detail=explanation.detail,
+            setting=f"Scenario: {scenario.title}" if trace.violation and scenario.title else "",
+        )
+
+    def node_layout(self) -> NodeLayout:
+        """Put the publishers to the left of the brokers, and the subscribers to the right."""
+        brokers = broker_order(cast(Overlay, self.trace.vectors[0][0]))
+        publishers = [name for name, node in self.nodes.items() if isinstance(node, Publisher)]
+        if self.config.protocol == OVERLAY:  # brokers then have no pub/sub state
+            kinds = dict.fromkeys(brokers, "broker")
+        else:
+            kinds = {name: node_kind(node) for name, node in self.nodes.items()}
+        words = re.findall(WORD, " ".join(self.violation_values.values()))
+        return NodeLayout(
+            kinds=kinds,
+            diagram_order=tuple(brokers),
+            lane_order=(*publishers, *brokers, *self.subscribers),
+            in_violation=self.nodes.keys() & words,
+        )
+
+    def row(self, step: TraceStep) -> Row:
+        """Return a step's row, and add the pseudocode lines that it executes to `code`."""
+        arguments = step.arguments
+        headline = str(step)
+        if step.message is not None:
+            headline = headline.replace(describe(step.message), short_label(step.message))
+        headline = headline.replace(" migrates to ", " moves to ")
+        # A retransmission timer belongs to the sending end of its link.
+        actor_keys = ("broker", "subscriber", "publisher", "from")
+        actor = next((arguments[key] for key in actor_keys if key in arguments), None)
+        consumes_message = step.message is not None or step.action in ("hear", "miss", "delay")
+        link = tuple(arguments["link"].split("–")) if "link" in arguments else None
+        sentences = [text for change in step.changes if (text := describe_change(change))]
+        return Row(
+            headline=headline,
+            brief=rewrite(headline, BRIEF_REWRITES),
+            actor=arguments["to"] if consumes_message else actor,
+            is_local=not consumes_message,
+            link=cast("tuple[str, str] | None", link),
+            changes=merge_route_changes(sentences),
+            is_link_up=step.action == "link-up",
+            badge=f"link to {arguments['to']} down" if step.action == "notice" else "",
+            code_keys=collect_code_lines(step, self.code) if step.error is None else (),
+            code_summary=describe_lines(executed_lines(step)),
+        )
+
+    def arrows(self, messages: list[fates.TrackedMessage]) -> tuple[Arrow, ...]:
+        return tuple(build_arrow(message, self.subject) for message in messages)
+
+    def topology(self, state: State) -> Topology:
+        """Return the overlay, the clients' locations and the next hops in a state."""
+        overlay = cast(Overlay, state[0])
+        brokers = [broker for broker, _ in overlay.parents]
+        clients = [value for value in state if isinstance(value, Subscriber | Publisher)]
+        return Topology(
+            links=tuple(overlay.links),
+            half_open=half_open_ends(self.trace.model, state, brokers),
+            follows={broker: overlay.follows(broker) for broker in brokers},
+            attachments={
+                client.me: client.broker if client.attached else None for client in clients
+            },
+            hops={
+                value.me: {s: list(value.next_hops(s)) for s in value.known() if s}
+                for value in state
+                if isinstance(value, Broker)
+            },
+        )
+
+    def node_tables(self, state: State) -> dict[str, Table]:
+        """Return the state of each node. A broker's part in the heartbeat protocol comes first."""
+        nodes = self.trace.system.presenter.nodes(self.trace.model, state)
+        tables = {name: node_table(node) for name, node in nodes.items()}
+        if isinstance(overlay := state[0], HeartbeatOverlay):
+            for member in overlay.members:
+                tables[member.me] = [
+                    ("its leader", [member.leader]),
+                    ("next hop", [member.hop or "nobody"]),
+                    ("missed rounds", [str(member.missed)]),
+                    *tables.get(member.me, []),
+                ]
+        return tables
+
+    def commands(self, file_name: str) -> list[str]:
+        """Return `replay` and, for a bundled scenario, the `check` that finds the trace."""
+        replay = f"roamcheck replay {file_name}"
+        if self.trace.property is None or (flags := check_flags(self.config)) is None:
+            return [replay]
+        arguments = [self.config.scenario.name, *flags, "--property", self.trace.property]
+        return [replay, f"roamcheck check {' '.join(arguments)}"]
+
+    def annotate(self, view: TraceView) -> TraceView:
+        values = self.violation_values
+        is_about_delivery = "received" in values and "event" in values
+        is_event_missing = is_about_delivery and self.trace.property != "no-duplicate"
+        return replace(
+            view,
+            missing_event=(values["subscriber"], values["event"]) if is_event_missing else None,
+            subject=self.subject,
+            selected_subscriber=self.relevant_subscriber(view.arrows),
+            subscribers=tuple(self.subscribers),
+            code=self.code,
+        )
+
+    def relevant_subscriber(self, arrows: Sequence[Arrow]) -> str | None:
+        """Return the subscriber whose routes the page shows first.
+
+        In order of preference: the violation's, that of a lasso's last delivery, one that acts.
+        """
+        candidates = [self.violation_values.get("subscriber")]
+        delivered = [a.message.payload for a in arrows if a.message.fate == fates.DELIVERED]
+        if delivered and self.trace.loop_start is not None:
+            candidates.append(getattr(delivered[-1], "subscriber", None))
+        candidates += [step.arguments.get("subscriber") for step in self.trace.steps]
+        candidates += self.subscribers
+        return next((name for name in candidates if name in self.subscribers), None)
+
+
+def check_flags(config: ScenarioConfig) -> list[str] | None:
+    """Return the flags that turn a bundled scenario into `config`; None if it is not bundled."""
+    if config.scenario.name not in bundled_scenarios():
+        return None
+    bundled = load_scenario(config.scenario.name)
+    free = config.scenario.free
+    adjusted = replace(bundled.free, losses=free.losses, repeats=free.repeats)
+    if replace(bundled, free=adjusted) != config.scenario:
+        return None  # another scenario of the same name
+    defaults = make_config(bundled, protocol=config.protocol, world=config.assume.world)
+    flags = []
+    if config.protocol != bundled.protocol:
+        flags.append(f"--protocol {config.protocol}")
+    if config.assume.world != "real":
+        flags.append(f"--world {config.assume.world}")
+    assumed, actual = asdict(defaults.assume), asdict(config.assume)
+    if actual["notice"] == BROKERS_APART:  # no flag selects it
+        actual["notice"] = "apart"
+    for name in ("in_flight", "bounce", "client_links", "radio", "notice"):
+        if actual[name] != assumed[name]:
+            flags.append(f"--{name.replace('_', '-')} {actual[name]}")
+    for name in ("losses", "repeats"):
+        if getattr(free, name) != getattr(bundled.free, name):
+            flags.append(f"--{name} {getattr(free, name)}")
+    default_readings = defaults.readings.as_dict(config.protocol)
+    for name, choice in config.readings.as_dict(config.protocol).items():
+        if choice != default_readings[name]:
+            flags.append(f"--reading {name}={choice}")
+    return flags
+
+
+# ---- steps and messages --------------------------------------------------------------------------
+
+
+def collect_code_lines(step: TraceStep, code: dict[str, str]) -> tuple[str, ...]:
+    """Add the executed pseudocode lines to `code`, and return their keys, grouped by algorithm."""
+    by_algorithm: dict[str, set[int]] = {}
+    for module, line in executed(step.step, step.before):
+        for printed in executable_tags(module).get(line, ())[:1]:
+            algorithm = f"{printed.paper} Alg. {printed.number}"
+            by_algorithm.setdefault(algorithm, set()).add(printed.first)
+            tagged = source(module).split("\n")[line - 1]
+            text = re.sub(r"\s*# l\..*", "", tagged)[4:]  # without its tag and first indent
+            code.setdefault(f"{algorithm}:{printed.first}", text)
+    return tuple(
+        f"{algorithm}:{n}" for algorithm, lines in by_algorithm.items() for n in sorted(lines)
+    )
+
+
+def short_label(message: object) -> str:
+    """Return an arrow's label: the kind of message and its subject, such as "PUB e1"."""
+    value = getattr(message, "message", message)
+    candidates = (getattr(value, name, None) for name in ("event", "filter", "subscriber"))
+    subjects = [name for name in candidates if name][:1]
+    if not subjects:
+        listed = getattr(value, "children", ()) or getattr(value, "others", ())
+        listed = listed or getattr(value, "turned", ())
+        subjects = [item[0] for item in listed]
+    text = " ".join([KINDS.get(type(value), truncate(str(value), 14)), *subjects[:2]])
+    return f"{text}…" if len(subjects) > 2 else text
+
+
+def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
+    """Return a message's arrow, highlighted if the message mentions `subject`."""
+    field_labels = {
+        "t": "timestamp · t",
+        "h": "hops so far · h",
+        "children": "subtree's subscribers · C",
+        "others": "other subscribers · O",
+        "previous": "previous broker",
+    }
+    value = message.payload
+    full = describe(value) if type(value) in KINDS else str(value)
+    rows: Table = []
+    for name, content in (named_fields(value) if is_dataclass(value) else {}).items():
+        parts = content if isinstance(content, tuple) else (content,)
+        items = [str(tuple(part)) if isinstance(part, tuple) else str(part) for part in parts]
+        rows.append((field_labels.get(name, name), items))
+    is_highlighted = bool(subject) and subject in re.findall(WORD, full)
+    return Arrow(message, (short_label(value),), full, rows, is_highlighted)
+
+
+def describe_change(change: Change) -> str | None:
+    """Return a change as a sentence, or None if the drawing already shows it."""
+    slot = change.slot
+    description = change.description
+    if slot == "(environment)" or "→" in slot or re.match(REDUNDANT_CHANGES, description):
+        return None
+    return str(change) if slot == "(overlay)" else f"{slot} {rewrite(description, CHANGE_REWRITES)}"
+
+
+def rewrite(text: str, rules: tuple[tuple[str, str], ...]) -> str:
+    """Apply the first rule whose pattern matches the whole text."""
+    for pattern, replacement in rules:
+        if re.fullmatch(pattern, text):
+            return re.sub(pattern, replacement, text)
+    return text
+
+
+def merge_route_changes(sentences: list[str]) -> tuple[str, ...]:
+    """Merge sentences that report the same route change for different subscribers."""
+    groups: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for sentence in sentences:
+        match = re.fullmatch(
+            r"(\S+ now reaches )(\S+)( through \S+, no longer through \S+)", sentence
+        )
+        prefix, subscriber, rest = match.groups() if match else (sentence, "", "")
+        groups[prefix, rest].append(subscriber)
+    return tuple(
+        prefix + ", ".join(dict.fromkeys(subscribers)) + rest
+        for (prefix, rest), subscribers in groups.items()
+    )
+
+
+# ---- the network ---------------------------------------------------------------------------------
+
+
+def broker_order(overlay: Overlay) -> list[str]:
+    """Return the brokers from left to right, by an in-order traversal of the overlay tree."""
+    children: dict[str | None, list[str]] = defaultdict(list)
+    for broker, _ in overlay.parents:
+        children[overlay.follows(broker)].append(broker)
+
+    def walk(broker: str) -> list[str]:
+        half = len(children[broker]) // 2
+        left, right = children[broker][:half], children[broker][half:]
+        return [*(n for b in left for n in walk(b)), broker, *(n for b in right for n in walk(b))]
+
+    ordered = [name for root in children[None] for name in walk(root)]
+    # brokers on a cycle have no root
+    return [*ordered, *(b for b, _ in overlay.parents if b not in ordered)]
+
+
+def node_kind(node: object) -> str:
+    return next(kind for node_type, kind in NODE_KINDS.items() if isinstance(node, node_type))
+
+
+def node_table(value: Broker | Subscriber | Publisher) -> Table:
+    """Return a node's fields, labelled in words and with the papers' symbols."""
+    if isinstance(value, Publisher):
+        return [("attached to", [client_location(value)]), ("published", list(value.published))]
+    if isinstance(value, Subscriber):
+        return [
+            ("attached to", [client_location(value)]),
+            ("wants", list(value.wants)),
+            ("expects", list(value.owed)),
+            ("received", list(value.received)),
+            *([("last timestamp", [str(value.last_timestamp)])] if value.last_timestamp else []),
+            *([("published", [*map(str, value.published)])] if value.published else []),
+        ]
+    rows: Table = [
+        ("neighbours · N", list(value.neighbours)),
+        ("subscribers here · C", list(value.subscribers)),
+        ("publishers here", list(value.publishers)),
+        ("routes · R", [f"{f} of {s or 'any subscriber'} → {z}" for f, z, s in value.routing]),
+        (
+            "timestamps · T",
+            [f"{s}: t = {t.t}, {format_hops(t.h)} hops" for s, t in value.timestamps],
+        ),
+        ("queues · Q", [f"{e} for {s}" for s, events in value.queues for e in events]),
+    ]
+    if value.histories:
+        rows.append(("sent to", [*map(format_history, value.histories)]))
+    extra_fields = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]
+    return [
+        *rows,
+        *((name, [str(item) for item in getattr(value, name) or ()]) for name in extra_fields),
+    ]
+
+
+def client_location(client: Subscriber | Publisher) -> str:
+    return str(client.broker) if client.attached else "nowhere"

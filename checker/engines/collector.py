@@ -28,4 +28,4 @@ def gc_disabled() -> Iterator[None]:
 def collect_rarely() -> None:
     """Tune the collector for a process that exits after its searches, without freeing the last."""
     gc.set_threshold(COMMAND_THRESHOLD)
-    atexit.register(gc.freeze)
+    atexit.register(gc.freeze)  # so that the collection at exit skips the tables

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_right
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Container, Iterator
 from dataclasses import replace
 from time import monotonic
 
@@ -42,7 +42,6 @@ from roamcheck.model.interface import (
 )
 from roamcheck.nodes.violation import Violation
 
-from .stopping import is_outcome_decided
 from .system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
 
 PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
@@ -66,6 +65,19 @@ def explore(
     return ReferenceSearch(model, max_states, max_depth, first).explore(observe)
 
 
+def is_outcome_decided(model: Model, traced: Container[str]) -> bool:
+    """Return whether traces for the named properties decide if the whole check passes.
+
+    One violation of a required property does. Witnesses of reachability do only when no required
+    property is left. In every engine, a search with `first` ends here.
+    """
+    required = [prop for prop in model.properties if prop.required]
+    kinds = [prop.kind for prop in required if prop.name in traced]
+    is_violated = any(kind is not PropertyKind.REACHABILITY for kind in kinds)
+    all_are_traced = bool(required) and len(kinds) == len(required)
+    return is_violated or all_are_traced
+
+
 class StopSearch(Exception):
     """A limit, a violation or a failed step ends the search early."""
 
@@ -76,15 +88,19 @@ class ReferenceSearch:
     def __init__(
         self, model: Model, max_states: int | None, max_depth: int | None, first: bool
     ) -> None:
-        self.model, self.max_states, self.max_depth = model, max_states, max_depth
-        self.first, self.began = first, monotonic()
+        self.model = model
+        self.max_states = max_states
+        self.max_depth = max_depth
+        self.first = first
+        self.began = monotonic()
         self.ids: dict[State, int] = {}
         self.states: list[State] = []
-        self.quiescent = bytearray()
+        self.quiescent = bytearray()  # a flag for each state
         self.origin = array("q")  # each state's BFS parent, or -1 - i for model.initial_states[i]
         self.arrival = array("I")  # each state's incoming step
         self.levels = [0]  # the first state of each depth
         self.graph = Adjacency(array("Q", [0]))
+        # A scenario says which slots are idle. A network is quiescent if no node can change it.
         self.declares_quiescence = model.declares_quiescence
         has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
         self.keeps_edges = self.declares_quiescence or has_liveness
@@ -96,6 +112,7 @@ class ReferenceSearch:
         self.counterexamples: dict[str, Counterexample] = {}
 
     def classify_steps(self) -> None:
+        """Set up the tables that have an entry for each step of the model."""
         self.fired = [0] * len(self.model.steps)
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.is_fair = [step.kind.is_fair for step in self.model.steps]
@@ -108,13 +125,13 @@ class ReferenceSearch:
                 self.run(observe)
             except StopSearch:
                 if not self.declares_quiescence and self.is_at_limit():
-                    self.check_liveness(range(len(self.graph.out) - 1))
+                    self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)
         except KeyboardInterrupt:
             return self.result(complete=False, interrupted=True)
         except MemoryError:
             self.ids.clear()  # free memory for building the result
-            return replace(self.result(False, False), stopped=OUT_OF_MEMORY)
+            return replace(self.result(complete=False, interrupted=False), stopped=OUT_OF_MEMORY)
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
         return self.result(complete=True, interrupted=False)
@@ -123,7 +140,7 @@ class ReferenceSearch:
         """Expand all states level by level, then check the cycles."""
         for i, initial in enumerate(map(self.encode, self.model.initial_states)):
             if initial not in self.ids and self.admits(initial):
-                self.add(initial, -1 - i, 0)
+                self.add(initial, origin=-1 - i, arrival=0)
         next_report = self.began
         while self.levels[-1] < len(self.states):
             if self.max_depth is not None and len(self.levels) > self.max_depth:
@@ -131,15 +148,25 @@ class ReferenceSearch:
             self.levels.append(len(self.states))
             for i in range(self.levels[-2], self.levels[-1]):
                 if (now := monotonic()) >= next_report:
-                    # Stop before the system kills the process. Short searches skip the test.
-                    if now - self.began > PROGRESS_INTERVAL and available() < RESERVED_BYTES:
-                        raise MemoryError
-                    count, fired = len(self.states), sum(self.fired)
-                    if observe is not None:
-                        observe(Progress(count, fired, count - i, self.depth(i), now - self.began))
+                    self.report_progress(i, now - self.began, observe)
                     next_report = monotonic() + PROGRESS_INTERVAL
                 self.expand(i)
         self.check_cycles()
+
+    def report_progress(
+        self, i: int, seconds: float, observe: Callable[[Progress], None] | None
+    ) -> None:
+        """Report the counts before state i is expanded. Raises MemoryError if memory runs low."""
+        # Stop before the system kills the process. Short searches skip the test.
+        if seconds > PROGRESS_INTERVAL and available() < RESERVED_BYTES:
+            raise MemoryError
+        if observe is not None:
+            count = len(self.states)
+            observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))
+
+    def expanded_states(self) -> range:
+        """Return the states whose edges have been recorded."""
+        return range(len(self.graph.out) - 1)
 
     def is_at_limit(self) -> bool:
         """Return whether a limit stopped the search, so that its states are all there will be."""
@@ -166,7 +193,8 @@ class ReferenceSearch:
 
     def expand(self, i: int) -> None:
         """Fire every enabled step in state i, and record the edges."""
-        steps, targets, is_active = [], [], False
+        steps, targets = [], []
+        is_active = False  # whether a node's step leaves the state
         for step, state in self.successors(i):
             target = PRUNED
             if state is not None:
@@ -247,6 +275,7 @@ class ReferenceSearch:
         return self.model.quiescent(state)
 
     def is_budget_spent(self, i: int) -> bool:
+        """Return whether the environment has no move left in state i."""
         return self.model.spent(tuple(self.states[i][slot] for slot in self.model.budget))
 
     def busy(self, i: int) -> frozenset[int]:
@@ -273,57 +302,70 @@ class ReferenceSearch:
             self.counterexamples |= check_recurrence(self)
 
     def check_liveness(self, states: Collection[int]) -> None:
+        """Check the liveness properties on the subgraph of `states`, which must be expanded."""
         if states and any(prop.kind in LIVENESS for prop in self.model.properties):
-            self.liveness = check_liveness(ListGraph(self, states), bool(self.pruned))
+            self.liveness = check_liveness(
+                ListGraph(self, states), is_constrained=bool(self.pruned)
+            )
 
     def count_cycles(self) -> list[int]:
         """Count the protocol's cycles for `Counts`; return their states where no move remains."""
-        edges, steps, is_protocol = self.graph.edges, self.model.steps, self.is_node_step
-        spent, result = [*map(self.is_budget_spent, range(len(self.states)))], list[int]()
+        edges = self.graph.edges
+        steps = self.model.steps
+        is_protocol = self.is_node_step
+        spent = [self.is_budget_spent(i) for i in range(len(self.states))]
 
         def successors(i: int) -> list[int]:
             return [
                 j for step, j in edges(i) if is_protocol[step] and j >= 0 and spent[j] == spent[i]
             ]
 
+        on_final_cycles: list[int] = []
         for scc in cyclic_sccs(range(len(spent)), successors):
-            served = {
-                steps[s].serves for i in scc for s, j in edges(i) if j in scc and is_protocol[s]
-            }
-            starves = (
-                frozenset.intersection(*map(self.busy, scc)) - served - self.model.unfair_slots
-            )
+            inner_steps = {step for i in scc for step, j in edges(i) if j in scc}
+            served = {steps[step].serves for step in inner_steps if is_protocol[step]}
+            always_busy = frozenset.intersection(*map(self.busy, scc))
+            starved = always_busy - served - self.model.unfair_slots
             if spent[min(scc)]:
-                result += scc
-                self.unfair_cycles += bool(starves)
-            elif not starves:
+                on_final_cycles += scc
+                self.unfair_cycles += bool(starved)
+            elif not starved:
                 kinds = {steps[step].kind for i in scc for step, _ in edges(i)}
                 self.waiting_cycles += StepKind.ENVIRONMENT not in kinds
-        return result
+        return on_final_cycles
 
     def result(
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
         """Return the counts and verdicts so far."""
-        states, depth = len(self.states), max(0, self.depth(len(self.states) - 1))
-        cycles = self.unfair_cycles, self.waiting_cycles
-        counts = Counts(states, sum(self.fired), depth, sum(self.quiescent), *cycles)
-        by_action = count_by_action(self.model, self.fired)
-        liveness, not_shortest = self.liveness, self.liveness.merge_into(self.counterexamples)
+        counts = Counts(
+            states=len(self.states),
+            transitions=sum(self.fired),
+            depth=max(0, self.depth(len(self.states) - 1)),
+            quiescent=sum(self.quiescent),
+            unfair_cycles=self.unfair_cycles,
+            waiting_cycles=self.waiting_cycles,
+        )
+        not_shortest = self.liveness.merge_into(self.counterexamples)
         verdicts = decide_verdicts(
             self.model,
             self.counterexamples,
             counts,
-            complete,
-            failed,
-            False,
-            SCENARIO_KINDS if self.declares_quiescence else NETWORK_KINDS,
-            liveness.vacuous,
-            liveness.has_fair_execution,
+            complete=complete,
+            failed=failed,
+            supports=SCENARIO_KINDS if self.declares_quiescence else NETWORK_KINDS,
+            vacuous=self.liveness.vacuous,
+            has_fair_execution=self.liveness.has_fair_execution,
         )
-        unfired = tuple(i for i, times in enumerate(self.fired) if not times)
-        seconds = monotonic() - self.began
-        result = Exploration(
-            counts, verdicts, complete, interrupted, seconds, by_action, unfired, failed
+        return Exploration(
+            counts=counts,
+            verdicts=verdicts,
+            complete=complete,
+            interrupted=interrupted,
+            seconds=monotonic() - self.began,
+            steps_by_action=count_by_action(self.model, self.fired),
+            unfired=tuple(i for i, times in enumerate(self.fired) if not times),
+            failed=failed,
+            not_shortest=not_shortest,
+            bounded=bool(self.pruned),
         )
-        return replace(result, not_shortest=not_shortest, bounded=bool(self.pruned))

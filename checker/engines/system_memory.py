@@ -56,4 +56,4 @@ def resident() -> int:
     except ImportError:  # Windows
         return 0
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    return peak if sys.platform == "darwin" else peak << 10
+    return peak if sys.platform == "darwin" else peak << 10  # bytes on macOS, otherwise KiB

@@ -20,18 +20,22 @@ class ArrayRegion:
     def __init__(
         self, graph: EdgeArrays, fairness: Fairness, classes: Integers, inner_edges: Integers
     ) -> None:
-        self.graph, self.fairness, self.classes = graph, fairness, classes
+        self.graph = graph
+        self.fairness = fairness
+        self.classes = classes
         self.is_fair = np.array(fairness.is_fair, bool)
         self.inside = np.zeros(len(graph.step), bool)
         self.inside[inner_edges] = True
         # Memory views give faster access to single items than arrays do.
         self._out, self._step, self._target = graph.out.data, graph.step.data, graph.target.data
-        self._class, self._inside = classes.data, self.inside.data
+        self._class = classes.data
+        self._inside = self.inside.data
 
     def with_sccs(self, states: Integers, scc_ids: Integers) -> FairRegion:
         """Return the region of `states`, given the SCC id of each."""
         order = np.argsort(scc_ids, kind="stable")
-        members, bounds = tuple(states[order].tolist()), run_bounds(scc_ids[order]).tolist()
+        members = tuple(states[order].tolist())
+        bounds = run_bounds(scc_ids[order]).tolist()
         sccs = [members[first:end] for first, end in pairwise(bounds)]
         return FairRegion(sccs, cache(self.edges), self.pending, self.path_to)
 
@@ -39,18 +43,26 @@ class ArrayRegion:
         return self.fairness.edge(self._step[index], self._target[index], self._class[index])
 
     def edges(self, state: int) -> list[Edge]:
+        """Return the edges of a state that stay in its SCC."""
         indices = range(self._out[state], self._out[state + 1])
         return [self.edge(i) for i in indices if self._inside[i]]
 
     def pending(self, state: int) -> frozenset[int]:
-        indices, is_fair = range(self._out[state], self._out[state + 1]), self.fairness.is_fair
+        """Return the fairness classes that are enabled in a state."""
+        indices = range(self._out[state], self._out[state + 1])
+        is_fair = self.fairness.is_fair
         return frozenset([self._class[i] for i in indices if is_fair[self._step[i]]])
 
     def path_to(self, start: int, goal: Goal, wanted: Mask) -> tuple[Edge, ...]:
         """Return the same path as `lasso.path_to`, searching a whole level at a time."""
-        graph, unseen = self.graph, len(self.inside)
-        level, rank = np.array([start]), np.full(graph.count, unseen)
-        arrival, rank[start] = np.empty(graph.count, np.int64), 0
+        graph = self.graph
+        unseen = len(self.inside)
+        level = np.array([start])
+        # By state: the position of the first edge that reaches it, among those of its level. Taking
+        # that edge keeps each level in the order of the scalar search's queue.
+        rank = np.full(graph.count, unseen)
+        rank[start] = 0
+        arrival = np.empty(graph.count, np.int64)
         while True:
             assert len(level), "a fair SCC meets every obligation"
             _, edges = graph.leaving(level)
@@ -58,7 +70,8 @@ class ArrayRegion:
             if (meets := self.meets(edges, goal, wanted)).any():
                 break
             edges = edges[rank[graph.target[edges]] == unseen]
-            targets, positions = graph.target[edges], np.arange(len(edges))
+            targets = graph.target[edges]
+            positions = np.arange(len(edges))
             np.minimum.at(rank, targets, positions)
             is_first = rank[targets] == positions
             level = targets[is_first]
@@ -69,8 +82,9 @@ class ArrayRegion:
         return tuple(map(self.edge, reversed(path)))
 
     def meets(self, edges: Integers, goal: Goal, wanted: Mask) -> Mask:
-        """Return a mask of the `edges` that meet the goal."""
-        graph, targets = self.graph, self.graph.target[edges]
+        """Return a mask of the `edges` that meet the goal, as `Goal.is_met` defines it."""
+        graph = self.graph
+        targets = self.graph.target[edges]
         if not goal.pending and not goal.lost:
             return np.asarray(targets == goal.end)
         result = np.isin(self.classes[edges], [*goal.pending, *goal.lost])
@@ -82,6 +96,6 @@ class ArrayRegion:
             source, following = graph.leaving(states)
             fair = self.is_fair[graph.step[following]]
             source, enabled = source[fair], self.classes[following[fair]]
-            for class_id in classes:
+            for class_id in classes:  # met by a target in which the class is disabled
                 result |= ~np.isin(states, source[enabled == class_id])[positions]
         return result

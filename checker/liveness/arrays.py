@@ -1,4 +1,9 @@
-"""The state graph of the compiled and Spark engines, and its fair SCCs, in NumPy arrays."""
+"""The state graph of the compiled and Spark engines, and its fair SCCs, in NumPy arrays.
+
+The algorithms are those of `graph.py`, applied to all SCCs at once. A set of states is a mask, and
+a set of edges is two parallel arrays, `source` and `edges`, sorted by source. A set of fairness
+classes for each state or SCC is one sorted array of packed `pairs`.
+"""
 
 from __future__ import annotations
 
@@ -38,16 +43,23 @@ class ArrayGraph(ExploredGraph):
         depth: Callable[[int], int],
         path: Callable[[int], Path],
     ) -> None:
-        self.model, self.fairness, self.values, self.rows = model, Fairness(model), values, rows
-        self.edges, self.depth, self.path, self.count = edges, depth, path, len(rows)
+        self.model = model
+        self.fairness = Fairness(model)
+        self.values = values
+        self.rows = rows
+        self.edges = edges
+        self.depth = depth
+        self.path = path
+        self.count = len(rows)
         self.predicates = BatchPredicates(values)
         self.is_fair = np.array(self.fairness.is_fair, bool)
         self.states = np.ones(len(rows), bool)
         self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
         self.scc_ids = edges.cyclic_sccs()
-        self.cyclic = self.scc_ids[:-1] >= 0
+        self.cyclic = self.scc_ids[:-1] >= 0  # the last id is that of the targets outside
 
     def mask(self, states: Integers | slice) -> Mask:
+        """Return a mask over all state ids in which `states` are set."""
         mask = np.zeros(self.count, bool)
         mask[states] = True
         return mask
@@ -67,14 +79,19 @@ class ArrayGraph(ExploredGraph):
         return bool(states[state])
 
     def shortest_paths(self, sources: Mask, among: Mask, bound: int) -> ShortestPaths:
-        graph, waiting = self.edges, np.flatnonzero(sources)
-        is_open, length = np.append(among & ~sources, False), np.full(self.count, UNREACHED)
-        arrival, level = np.full(self.count, len(graph.step)), waiting[:0]
+        """Search breadth first; each source joins the frontier at its own depth."""
+        graph = self.edges
+        waiting = np.flatnonzero(sources)
+        is_open = np.append(among & ~sources, False)  # the extra entry is for targets outside
+        length = np.full(self.count, UNREACHED)
+        arrival = np.full(self.count, len(graph.step))  # by state: the least edge that reaches it
+        level = waiting[:0]
         for depth in range(bound):
             if not len(level) and not len(waiting):
                 break
             joining = bisect_right(waiting.data, depth, key=self.depth)
-            level, waiting = np.concatenate([level, waiting[:joining]]), waiting[joining:]
+            level = np.concatenate([level, waiting[:joining]])
+            waiting = waiting[joining:]
             length[level] = depth
             _, edges = graph.leaving(level)
             edges = edges[is_open[graph.target[edges]]]
@@ -107,7 +124,8 @@ class ArrayGraph(ExploredGraph):
 
     def classify(self, index: int, states: Integers) -> Integers:
         """Return a step's fairness class in each of `states`, computed once per distinct input."""
-        step, rows = self.model.steps[index], self.rows.take(states, 0)
+        step = self.model.steps[index]
+        rows = self.rows.take(states, 0)
         if (channel := step.footprint.takes) is not None and channel not in step.footprint.reads:
             rows[:, channel] = self.merge_by_head(rows[:, channel])
         first, group = group_rows(rows, [*self.fairness.dynamic[index]])
@@ -117,33 +135,39 @@ class ArrayGraph(ExploredGraph):
 
     def merge_by_head(self, channels: Integers) -> Integers:
         """Replace the ids of channel values that start with the same message by one of them."""
-        table, by_head = np.bincount(channels), dict[ExactTuple, int]()
+        table = np.bincount(channels)
+        by_head = dict[ExactTuple, int]()
         values: list[Any] = self.values
         ids = np.flatnonzero(table).tolist()
         table[ids] = [by_head.setdefault(ExactTuple(values[i][:1]), i) for i in ids]
         return table[channels]
 
     def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
-        graph, scc_ids, goals = self.edges, self.scc_ids, np.flatnonzero(wanted & self.cyclic)
+        """Refine the graph's SCCs until `apply_fairness` removes nothing from them."""
+        graph = self.edges
+        scc_ids = self.scc_ids
+        goals = np.flatnonzero(wanted & self.cyclic)
         states: Integers = np.flatnonzero(among & self.cyclic)
-        source, edges = graph.leaving(states[self.mask(scc_ids[goals])[scc_ids[states]]])
+        has_goal = self.mask(scc_ids[goals])  # by SCC
+        source, edges = graph.leaving(states[has_goal[scc_ids[states]]])
         kept = scc_ids[source] == scc_ids[graph.target[edges]]
         source, edges = source[kept], edges[kept]
         kept = among[graph.target[edges]]
         if internal:
             kept &= np.array(self.fairness.is_internal, bool)[graph.step[edges]]
         while len(edges):
-            if not kept.all():
+            if not kept.all():  # removing edges may split SCCs
                 source, edges = source[kept], edges[kept]
                 scc_ids = scc.components(source, graph.target[edges], self.count)
                 labels = scc_ids[source]
-                kept = (labels == scc_ids[graph.target[edges]]) & self.mask(scc_ids[goals])[labels]
+                has_goal = self.mask(scc_ids[goals])
+                kept = (labels == scc_ids[graph.target[edges]]) & has_goal[labels]
                 source, edges = source[kept], edges[kept]
             source, edges, kept = self.apply_fairness(scc_ids, source, edges)
             if kept.all():
                 break
         if not len(edges):
-            return FairRegion((), lambda _: (), lambda _: frozenset())
+            return FairRegion(sccs=(), edges=lambda _: (), pending=lambda _: frozenset())
         region = ArrayRegion(graph, self.fairness, self.classes, edges)
         states = source[run_bounds(source)[:-1]]
         return region.with_sccs(states, scc_ids[states])
@@ -158,10 +182,13 @@ class ArrayGraph(ExploredGraph):
         fair = self.is_fair[self.edges.step[edges]]
         taken = distinct(pairs(scc_ids[source[fair]], self.label(source[fair], edges[fair])))
         always = self.always_enabled(scc_ids, source[run_bounds(source)[:-1]])
-        kept = ~self.mask(always[~is_member(always, taken)] >> CLASS_BITS)[scc_ids[source]]
+        starved = always[~is_member(always, taken)]
+        is_unfair = self.mask(starved >> CLASS_BITS)  # by SCC
+        kept = ~is_unfair[scc_ids[source]]
         source, edges = source[kept], edges[kept]
         loss = np.array(self.fairness.is_loss, bool)[self.edges.step[edges]]
-        lost, kept = pairs(scc_ids[source[loss]], self.label(source[loss], edges[loss])), ~loss
+        lost = pairs(scc_ids[source[loss]], self.label(source[loss], edges[loss]))
+        kept = ~loss
         kept[loss] = is_member(lost, taken)
         return source, edges, kept
 
@@ -171,6 +198,7 @@ class ArrayGraph(ExploredGraph):
         fair = self.is_fair[self.edges.step[edges]]
         by_state = distinct(pairs(source[fair], self.label(source[fair], edges[fair])))
         by_scc = np.sort(pairs(scc_ids[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
+        # A pair occurs once for each state that enables the class; compare with the SCC's size.
         bounds = run_bounds(by_scc)
         enabled = by_scc[bounds[:-1]]
         is_always: Mask = np.diff(bounds) == np.bincount(scc_ids[states])[enabled >> CLASS_BITS]

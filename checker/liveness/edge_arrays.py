@@ -17,8 +17,11 @@ class EdgeArrays:
     """
 
     def __init__(self, degree: U16, target: I32, step: Integers) -> None:
-        self.count, self.degree, self.out = len(degree), degree, scc.edge_offsets(degree)
+        self.count = len(degree)
+        self.degree = degree
+        self.out = scc.edge_offsets(degree)
         self.target, self.step = target, step
+        # Viewed as unsigned, negative targets are too large as well.
         np.minimum(target.view(np.uint32), self.count, out=target.view(np.uint32))
 
     @classmethod
@@ -29,11 +32,13 @@ class EdgeArrays:
         return cls(degree, target.astype(np.int32, copy=False), step)
 
     def source(self, edge: int) -> int:
+        """Return the state that an edge leaves."""
         return int(np.searchsorted(self.out, edge, "right")) - 1
 
     def leaving(self, states: Integers) -> tuple[Integers, Integers]:
         """Return the source and the index of each edge of `states`."""
         degree = self.degree[states]
+        # Concatenate the ranges out[s]..out[s + 1]: shift 0, 1, 2, … by an offset for each state.
         edges = np.repeat(self.out[states] - scc.edge_offsets(degree)[:-1], degree)
         edges += np.arange(len(edges))
         return np.repeat(states.astype(np.int32), degree), edges
@@ -50,10 +55,8 @@ class EdgeArrays:
 
     def cyclic_sccs(self) -> Integers:
         """Return the SCC id of each state and of the target `count`; -1 if it is on no cycle."""
-        block, none = (
-            scc.AdjacencyBlock(0, self.degree, self.target.view(np.uint32)),
-            np.empty(0, np.int64),
-        )
+        block = scc.AdjacencyBlock(0, self.degree, self.target.view(np.uint32))
+        none = np.empty(0, np.int64)
         alive = np.append(np.ones(self.count, np.uint8), np.uint8(0))
         states = scc.trim(scc.BlockGraph(lambda _: [block], none, none), alive)
         result = np.full(self.count + 1, -1, np.int32)
@@ -61,7 +64,7 @@ class EdgeArrays:
             labels = scc.components_among(self.out, self.target, states)
             is_cyclic = np.bincount(labels)[labels] > 1
             source = np.repeat(np.arange(self.count, dtype=np.int32), self.degree)
-            is_cyclic[np.searchsorted(states, source[source == self.target])] = True
+            is_cyclic[np.searchsorted(states, source[source == self.target])] = True  # self-loops
             result[states[is_cyclic]] = labels[is_cyclic]
         return result
 

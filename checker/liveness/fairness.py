@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from roamcheck.model.interface import Model, StepContext, StepKind
+from roamcheck.model.interface import Model, Slot, StepContext, StepKind
 
 from .lasso import Edge
 
@@ -18,10 +18,15 @@ NO_CLASS = -1
 
 
 class Fairness:
-    """The role of each step of a model. Classes are numbered from 0."""
+    """The role of each step of a model. Classes are numbered from 0.
+
+    By step: `static` is its class, unless it is in `dynamic`; `is_fair` says that it is weakly
+    fair; `is_loss` that it is a fair loss; `is_internal` that it is not the environment's.
+    """
 
     def __init__(self, model: Model) -> None:
-        self.model, steps = model, model.steps
+        self.model = model
+        steps = model.steps
         self.is_loss = [step.is_fair_loss for step in steps]
         if model.declares_quiescence:  # one class per slot; the environment may stop at any time
             slots = [s.serves if s.kind is StepKind.PROTOCOL else None for s in steps]
@@ -34,16 +39,12 @@ class Fairness:
             ]
         self.is_fair = [class_id != NO_CLASS for class_id in self.static]
         # The steps whose class depends on the state, with the slots that decide it.
-        self.dynamic = {
-            i: (
-                *(() if step.footprint.takes is None else (step.footprint.takes,)),
-                *step.footprint.reads,
-            )
-            for i, step in enumerate(steps)
-            if step.fairness_class
-            and not model.declares_quiescence
-            and (self.is_fair[i] or self.is_loss[i])
-        }
+        self.dynamic: dict[int, tuple[Slot, ...]] = {}
+        if not model.declares_quiescence:
+            for i, step in enumerate(steps):
+                if step.fairness_class and (self.is_fair[i] or self.is_loss[i]):
+                    takes, reads = step.footprint.takes, step.footprint.reads
+                    self.dynamic[i] = (*reads,) if takes is None else (takes, *reads)
         self.class_ids: dict[Hashable, int] = {}
 
     def dynamic_class(self, index: int, context: StepContext) -> int:
@@ -60,6 +61,6 @@ class Fairness:
         return Edge(
             step,
             target,
-            class_id if self.is_fair[step] else None,
-            class_id if self.is_loss[step] else None,
+            taken=class_id if self.is_fair[step] else None,
+            lost=class_id if self.is_loss[step] else None,
         )

@@ -1,4 +1,9 @@
-"""The state graph of the Python engines, and its fair SCCs."""
+"""The state graph of the Python engines, and its fair SCCs.
+
+Weak fairness needs one test per SCC: if the cycle through all of its edges starves a class, so does
+every other cycle in it. Fair loss needs refinement: the loss of a message that the SCC never
+delivers is removed, and the SCCs of the remaining edges are tested in turn.
+"""
 
 from __future__ import annotations
 
@@ -43,12 +48,14 @@ class Adjacency:
 
         Most edges lead to higher ids, so a few descending passes remove most acyclic parts.
         """
-        out, targets, alive = self.out, self.targets, set(states)
+        out = self.out
+        targets = self.targets
+        alive = set(states)
         while before := len(alive):
             for state in sorted(alive, reverse=True):
                 if alive.isdisjoint(targets[out[state] : out[state + 1]]):
                     alive.remove(state)
-            if 5 * len(alive) > 4 * before:
+            if 5 * len(alive) > 4 * before:  # the pass removed less than a fifth
                 break
         return alive
 
@@ -61,7 +68,10 @@ def cyclic_sccs(
     This is Tarjan's algorithm without recursion; importing networkx would take longer than most
     checks do.
     """
-    sccs, stack, low, done = [], list[int](), dict[int, int](), 1 << 62
+    sccs = []
+    stack: list[int] = []  # the visited states whose SCC is not complete yet
+    low: dict[int, int] = {}  # by state: the least position in `stack` that it is known to reach
+    done = 1 << 62  # the `low` of a state whose SCC is complete; it never lowers another
     for root in states:
         if root in low:
             continue
@@ -84,6 +94,7 @@ def cyclic_sccs(
                     parent = calls[-1][0]
                     low[parent] = min(low[parent], low[state])
                     continue
+                # `state` is the root of an SCC. Alone, it is cyclic only if it has a self-loop.
                 if len(stack) > position + 1 or state in targets:
                     sccs.append(frozenset(stack[position:]))
                 while len(stack) > position:
@@ -112,9 +123,12 @@ class ListGraph(ExploredGraph):
     """The given `states` of a search, as Python sets."""
 
     def __init__(self, search: Search, states: Collection[int]) -> None:
-        self.search, self.model, self.fairness = search, search.model, Fairness(search.model)
+        self.search = search
+        self.model = search.model
+        self.fairness = Fairness(search.model)
         self.depth, self.path, self.edges = search.depth, search.path, search.graph.edges
-        self.states, self.count = frozenset(states), len(search.states)
+        self.states = frozenset(states)
+        self.count = len(search.states)
         out, steps, targets = search.graph.out, search.graph.steps, search.graph.targets
         fair = {index for index, step in enumerate(self.model.steps) if step.kind.is_fair}
         self.terminal = frozenset(s for s in states if fair.isdisjoint(steps[out[s] : out[s + 1]]))
@@ -127,7 +141,8 @@ class ListGraph(ExploredGraph):
         return frozenset(s for s in range(first, min(end, self.count)) if s in self.states)
 
     def failing(self, predicate: Predicate, among: frozenset[int]) -> frozenset[int]:
-        evaluate, rows = self.search.evaluate, self.search.states
+        evaluate = self.search.evaluate
+        rows = self.search.states
         return frozenset(s for s in sorted(among) if evaluate(predicate, rows[s]))
 
     def members(self, states: frozenset[int]) -> list[int]:
@@ -139,14 +154,19 @@ class ListGraph(ExploredGraph):
     def shortest_paths(
         self, sources: frozenset[int], among: frozenset[int], bound: int
     ) -> ShortestPaths:
-        length, parents = [UNREACHED] * self.count, dict[int, int]()
-        waiting, unseen, level = sorted(sources, reverse=True), set(among - sources), list[int]()
+        """Search breadth first; each source joins the frontier at its own depth."""
+        length = [UNREACHED] * self.count
+        parents: dict[int, int] = {}
+        waiting = sorted(sources, reverse=True)
+        unseen = set(among - sources)
+        level: list[int] = []
         for depth in range(bound):
             if not level and not waiting:
                 break
             while waiting and self.depth(waiting[-1]) <= depth:
                 level.append(waiting.pop())
-            current, level = sorted(level), []
+            current = sorted(level)
+            level = []
             for state in current:
                 length[state] = depth
                 for target in unseen.intersection(self.search.graph.successors(state)):
@@ -161,14 +181,18 @@ class ListGraph(ExploredGraph):
 
     def classifier(self, index: int) -> Callable[[int], int]:
         """Return a memoized function from a state to the fairness class of a step enabled in it."""
-        fairness, search, rows = self.fairness, self.search, self.search.states
+        fairness = self.fairness
+        search = self.search
+        rows = self.search.states
         if index not in fairness.dynamic:
             return lambda _: fairness.static[index]
-        slots, classes = fairness.dynamic[index], dict[Hashable, int]()
+        slots = fairness.dynamic[index]
+        classes = dict[Hashable, int]()
 
         def exact_values(row: Any) -> Hashable:
             return ExactTuple([row[slot] for slot in slots])
 
+        # A row of value ids is its own exact key. Real values may be equal but differ in type.
         is_interned = search.state(rows[0]) is not rows[0]
         project = itemgetter(*slots) if slots and is_interned else exact_values
 
@@ -182,19 +206,22 @@ class ListGraph(ExploredGraph):
 
     def pending(self, state: int) -> frozenset[int]:
         """Return the fairness classes (groups of weakly fair steps) that are enabled in a state."""
-        is_fair, classify = self.fairness.is_fair, self.classifiers
+        is_fair = self.fairness.is_fair
+        classify = self.classifiers
         return frozenset([classify[step](state) for step, _ in self.edges(state) if is_fair[step]])
 
     def fair_region(
         self, among: frozenset[int], wanted: frozenset[int], internal: bool = False
     ) -> FairRegion:
+        """Refine the graph's SCCs until `apply_fairness` removes nothing from them."""
         allowed = [is_internal or not internal for is_internal in self.fairness.is_internal]
-        fair, inside = list[frozenset[int]](), dict[int, list[tuple[int, int]]]()
+        fair: list[frozenset[int]] = []
+        inside: dict[int, list[tuple[int, int]]] = {}  # by state: the edges within its fair SCC
         for scc in self.sccs:
             if scc.isdisjoint(wanted):
                 continue
             edges = [(s, step, to) for s in scc for step, to in self.edges(s) if to in scc]
-            kept = [e for e in edges if allowed[e[1]] and e[2] in among]
+            kept = [(s, step, to) for s, step, to in edges if allowed[step] and to in among]
             candidates = [(scc, edges)] if len(kept) == len(edges) else split(kept)
             while candidates:
                 states, edges = candidates.pop()
@@ -208,7 +235,8 @@ class ListGraph(ExploredGraph):
 
         @cache
         def labelled(state: int) -> list[Edge]:
-            edge, classify = self.fairness.edge, self.classifiers
+            edge = self.fairness.edge
+            classify = self.classifiers
             return [edge(step, to, classify[step](state)) for step, to in inside[state]]
 
         return FairRegion([sorted(scc) for scc in fair], labelled, self.pending)
@@ -218,14 +246,20 @@ class ListGraph(ExploredGraph):
 
         The result is empty if the SCC is not weakly fair.
         """
-        is_fair, is_loss, classify = self.fairness.is_fair, self.fairness.is_loss, self.classifiers
+        is_fair = self.fairness.is_fair
+        is_loss = self.fairness.is_loss
+        classify = self.classifiers
         taken = {classify[step](state) for state, step, _ in edges if is_fair[step]}
-        starved = None
+        starved = None  # the classes never taken, and enabled in every state so far
         for state in scc:
             pending = self.pending(state)
             starved = pending - taken if starved is None else starved & pending
             if not starved:
-                return [e for e in edges if not is_loss[e[1]] or classify[e[1]](e[0]) in taken]
+                return [
+                    (source, step, target)
+                    for source, step, target in edges
+                    if not is_loss[step] or classify[step](source) in taken
+                ]
         return []
 
 
@@ -237,6 +271,7 @@ def split(edges: list[Transition]) -> list[tuple[frozenset[int], list[Transition
     sccs = [(scc, list[Transition]()) for scc in cyclic_sccs([*successors], successors.__getitem__)]
     edges_of = {state: inner for scc, inner in sccs for state in scc}
     for edge in edges:
-        if (inner := edges_of.get(edge[0])) is not None and inner is edges_of.get(edge[2]):
+        source, _, target = edge
+        if (inner := edges_of.get(source)) is not None and inner is edges_of.get(target):
             inner.append(edge)
     return sccs

@@ -35,6 +35,7 @@ class Goal(NamedTuple):
     end: int
 
     def is_met(self, region: FairRegion, edge: Edge) -> bool:
+        """Return whether the edge takes or disables a class or, with none left, reaches `end`."""
         if not self.pending and not self.lost:
             return edge.target == self.end
         is_taken = edge.taken in self.pending or edge.taken in self.lost
@@ -52,6 +53,7 @@ class FairRegion:
     wanted: Any = None  # the states in which VISIT is not pending
 
     def sorted_by(self, distance: Callable[[int], int]) -> FairRegion:
+        """Return the region with the nearest states of each SCC first."""
         return replace(self, sccs=[sorted(scc, key=distance) for scc in self.sccs])
 
 
@@ -64,7 +66,7 @@ class Lasso:
 
 
 class WorkLimitExceeded(Exception):
-    pass
+    """The exact search has used up MAX_WORK."""
 
 
 def shortest_lasso(
@@ -80,8 +82,9 @@ def shortest_lasso(
         return None
     depth, start = min(starts)
     cycle = greedy_cycle(region, start)
-    best = Lasso(start, cycle, depth + len(cycle), depth + 1)
+    best = Lasso(start, cycle, length=depth + len(cycle), lower_bound=depth + 1)
     bound = min(bound, best.length + 1)
+    # By each SCC's nearest state: its states that are near enough to lie on a better lasso.
     near = {
         start: scc[: bisect_left(scc, bound - 1, key=distance)]
         for scc, (depth, start) in zip(region.sccs, starts, strict=True)
@@ -91,6 +94,8 @@ def shortest_lasso(
         return best
     search = CycleSearch(region)
     shortest = min(bound, best.length)  # of all weakly fair lassos seen
+    # A lasso is shortest if it enters its cycle at the nearest state. So each state is tried as
+    # the start, nearest first, and is then removed from the search.
     for depth, start in sorted((distance(state), state) for scc in near.values() for state in scc):
         if depth + 1 >= bound:
             break
@@ -105,7 +110,7 @@ def shortest_lasso(
                 shortest = min(shortest, depth + len(cycle))
                 if not undelivered(cycle):
                     bound = depth + len(cycle)
-                    best = Lasso(start, cycle, bound, 0)
+                    best = Lasso(start, cycle, length=bound, lower_bound=0)
         search.remove(start)
     return replace(best, lower_bound=int(shortest))
 
@@ -117,11 +122,14 @@ def undelivered(cycle: Sequence[Edge]) -> set[int]:
 
 def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
     """Return a fair cycle through `start`, always meeting the nearest fairness obligation next."""
-    cycle, state, pending = list[Edge](), start, region.pending(start)
+    cycle = list[Edge]()
+    state = start
+    pending = region.pending(start)
     while not cycle or state != start or pending or undelivered(cycle):
         for edge in path_to(region, state, Goal(pending, undelivered(cycle), start)):
             cycle.append(edge)
-            state, pending = edge.target, (pending & region.pending(edge.target)) - {edge.taken}
+            state = edge.target
+            pending = (pending & region.pending(edge.target)) - {edge.taken}
     return tuple(cycle)
 
 
@@ -154,7 +162,8 @@ class CycleSearch:
     """Shortest weakly fair cycles among the states that have not been tried as a start."""
 
     def __init__(self, region: FairRegion) -> None:
-        self.region, self.work = region, 0
+        self.region = region
+        self.work = 0
         self.edges: dict[int, list[Edge]] = {}
         self.pending: dict[int, frozenset[int]] = {}
         self.successors: dict[int, list[int]] = {}
@@ -168,12 +177,15 @@ class CycleSearch:
         for state in states:
             self.edges[state] = [edge for edge in self.region.edges(state) if edge.target in states]
             self.successors[state] = [edge.target for edge in self.edges[state]]
-            self.pending[state], self.min_length[state] = self.region.pending(state), 1
+            self.pending[state] = self.region.pending(state)
+            self.min_length[state] = 1
             for target in self.successors[state]:
                 self.predecessors[target].append(state)
         for state in states:
             self.out_degree[state] = len(self.successors[state])
             self.in_degree[state] = len(self.predecessors[state])
+        # A class that is enabled everywhere must be taken. The way to one of its edges and back
+        # is a lower bound, which spares most starts the exact search.
         for required in frozenset.intersection(*(self.pending[state] for state in states)):
             pairs = [(s, e.target) for s in states for e in self.edges[s] if e.taken == required]
             there = distances((source for source, _ in pairs), self.predecessors)
@@ -200,15 +212,18 @@ class CycleSearch:
     def shortest_cycle(self, start: int, bound: float) -> tuple[Edge, ...]:
         """Return the shortest cycle through `start` if it is shorter than `bound`, else ()."""
         parents: dict[tuple[int, frozenset[int]], tuple[tuple[int, frozenset[int]], Edge]] = {}
+        # By state: the pending sets with which it was reached. A superset of one cannot do better.
         seen = {start: [self.pending[start]]}
-        layer, length = [(start, self.pending[start])], 1
+        layer = [(start, self.pending[start])]
+        length = 1
         while layer and length < bound:
             next_layer = []
             for node in layer:
-                for edge in self.edges[node[0]]:
+                state, obligations = node
+                for edge in self.edges[state]:
                     if (target := edge.target) not in self.edges:
                         continue
-                    pending = (node[1] & self.pending[target]) - {edge.taken}
+                    pending = (obligations & self.pending[target]) - {edge.taken}
                     if target == start and not pending:
                         return (*unwind(parents, node), edge)
                     earlier = seen.setdefault(target, [])
@@ -219,7 +234,8 @@ class CycleSearch:
                         next_layer.append((target, pending))
                 if self.work > MAX_WORK:
                     raise WorkLimitExceeded
-            layer, length = next_layer, length + 1
+            layer = next_layer
+            length = length + 1
         return ()
 
 

@@ -1,4 +1,11 @@
-"""Reduce each kind of liveness property to terminal states and fair SCCs."""
+"""Reduce each kind of liveness property to terminal states and fair SCCs.
+
+* Termination fails on a fair cycle without environment steps.
+* ◇□P fails in a terminal state without P, or on a fair cycle that visits a state without P.
+* P leads to Q fails if, from a state with P, a path without Q ends or stays in a fair cycle.
+
+The reductions use only the set operations of `ExploredGraph`, so all engines share them.
+"""
 
 from __future__ import annotations
 
@@ -75,6 +82,8 @@ class ExploredGraph(ABC):
 
 @dataclass(slots=True)
 class LivenessResult:
+    """What the liveness checks of one graph have found, by the name of the property."""
+
     counterexamples: dict[str, Counterexample] = field(default_factory=dict)
     lower_bounds: dict[str, float] = field(default_factory=dict)  # on any counterexample's length
     vacuous: set[str] = field(default_factory=set)  # `leads_to` whose premise never holds
@@ -92,10 +101,11 @@ class LivenessResult:
 
 def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> LivenessResult:
     """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
-    result, nontermination = LivenessResult(), cache(lambda: Refutation(graph).never_terminates())
+    result = LivenessResult()
+    refute_termination = cache(lambda: Refutation(graph).never_terminates())
     for prop in graph.model.properties:
         if prop.kind in (PropertyKind.RUN, PropertyKind.TERMINATION):
-            refutation = nontermination()
+            refutation = refute_termination()
         elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
             refutation = Refutation(graph).fails_forever(prop)
         elif prop.kind is PropertyKind.LEADS_TO:
@@ -110,6 +120,7 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
         if refutation.best is not None:
             result.counterexamples[prop.name] = refutation.best
             result.lower_bounds[prop.name] = refutation.lower_bound
+    # If the constraint cuts every fair execution short, the properties hold only vacuously.
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
     return result
@@ -117,7 +128,8 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
 
 def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> bool:
     """Return whether any predicate holds in any state, trying ever larger blocks of states."""
-    first, end = 0, FIRST_BLOCK_STATES
+    first = 0
+    end = FIRST_BLOCK_STATES
     while first < graph.count:
         block = graph.between(first, end)
         if any(graph.members(block ^ graph.failing(p, block)) for p in predicates):
@@ -132,7 +144,12 @@ class Refutation:
     def __init__(self, graph: ExploredGraph) -> None:
         self.graph = graph
         self.best: Counterexample | None = None
-        self.lower_bound = inf
+        self.lower_bound = inf  # on the length of any lasso
+
+    @property
+    def bound(self) -> int:
+        """The length that another counterexample must beat."""
+        return UNREACHED if self.best is None else self.best.length
 
     def never_terminates(self) -> Refutation:
         """Look for a fair cycle without environment steps, which refutes termination."""
@@ -147,7 +164,8 @@ class Refutation:
     def fails_forever(self, prop: Property) -> Refutation:
         """Refute ◇□P by a terminal state or a fair cycle in which P is false."""
         graph = self.graph
-        failing, recurrent = graph.between(0, 0), graph.terminal | graph.cyclic
+        recurrent = graph.terminal | graph.cyclic
+        failing = graph.between(0, 0)  # the empty set
         for predicate in prop.predicates:
             failing = failing | graph.failing(predicate, recurrent)
         for state in graph.members(failing & graph.terminal)[:1]:
@@ -159,13 +177,14 @@ class Refutation:
         """Refute `premise` leads to `goal` by a terminal state or a fair cycle without the goal."""
         graph = self.graph
         stuck = graph.failing(goal, graph.terminal | graph.cyclic)
-        region, ends = graph.fair_region(stuck, stuck), graph.members(stuck & graph.terminal)
+        region = graph.fair_region(stuck, stuck)
+        ends = graph.members(stuck & graph.terminal)
         if not region.sccs and not ends:
             return
-        bound = UNREACHED if self.best is None else self.best.length
+        bound = self.bound
         near = graph.between(0, bisect_left(range(graph.count), bound, key=graph.depth))
         waiting = graph.failing(goal, near)
-        triggered = waiting ^ graph.failing(premise, waiting)
+        triggered = waiting ^ graph.failing(premise, waiting)  # the premise without the goal
         stems = Stems(graph, triggered, waiting, bound)
         if ends and stems.length(end := min(ends, key=stems.length)) < bound:
             self.add(finite_counterexample(graph.model, stems.path(end), ()))
@@ -184,10 +203,8 @@ class Refutation:
             return classes if graph.contains(wanted, state) else classes | {VISIT}
 
         distance = graph.depth if stems is None else stems.length
-        bound = UNREACHED if self.best is None else self.best.length
-        if lasso := shortest_lasso(
-            replace(region, pending=pending, wanted=wanted), distance, bound
-        ):
+        visiting = replace(region, pending=pending, wanted=wanted)
+        if lasso := shortest_lasso(visiting, distance, self.bound):
             initial, stem = (stems or graph).path(lasso.start)
             cycle = tuple(edge.step for edge in lasso.cycle)
             violation = nontermination(graph.model.steps[step] for step in cycle)
@@ -195,6 +212,7 @@ class Refutation:
             self.lower_bound = min(self.lower_bound, lasso.lower_bound)
 
     def add(self, path: Counterexample) -> None:
+        """Keep a counterexample if it is the shortest so far."""
         if self.best is None or path.length < self.best.length:
             self.best = path
 
@@ -203,7 +221,8 @@ class Stems:
     """Shortest paths, shorter than `bound`, that pass one of `sources` and then stay in `among`."""
 
     def __init__(self, graph: ExploredGraph, sources: States, among: States, bound: int) -> None:
-        self.graph, self.sources = graph, sources
+        self.graph = graph
+        self.sources = sources
         lengths, self.parent = graph.shortest_paths(sources, among, bound)
         self.length: Callable[[int], int] = lengths.__getitem__
 
@@ -223,8 +242,5 @@ def finite_counterexample(
     """Return `path` with the violation of the first predicate that is false at its end."""
     state = state_after(model, *path)
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
-    return Counterexample(
-        *path,
-        None,
-        next(filter(None, violations), Violation("the run ends here", describes_failure=True)),
-    )
+    default = Violation("the run ends here", describes_failure=True)
+    return Counterexample(*path, None, next(filter(None, violations), default))

@@ -35,18 +35,13 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
     def counterexamples(prop: Property) -> Iterator[Counterexample]:
         for state in sorted(scc_of):
             before = evaluate(prop, state)
-            if (
-                prop.kind is PropertyKind.RECURRENT
-                and before is not None
-                and search.quiescent[state]
-            ):
-                yield Counterexample(*search.path(state), None, before)
-            for step, target in edges(state) if prop.kind is PropertyKind.STABILIZATION else ():
-                if (
-                    target in scc_of[state]
-                    and (after := evaluate(prop, target))
-                    and after != before
-                ):
+            if prop.kind is PropertyKind.RECURRENT:
+                if before is not None and search.quiescent[state]:
+                    yield Counterexample(*search.path(state), None, before)
+                continue
+            for step, target in edges(state):
+                after = evaluate(prop, target) if target in scc_of[state] else None
+                if after and after != before:
                     initial, steps = search.path(state)
                     yield Counterexample(initial, (*steps, step), None, after)
 

@@ -11,7 +11,7 @@ from time import monotonic
 import numpy as np
 from numpy.typing import DTypeLike
 
-from roamcheck.checker.engines.stopping import is_outcome_decided
+from roamcheck.checker.engines.reference import is_outcome_decided
 from roamcheck.checker.verdicts.verdict import Counterexample, Progress, StepFailed
 from roamcheck.model.interface import Model, State, fire, state_after
 

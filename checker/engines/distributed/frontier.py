@@ -21,8 +21,7 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
-from roamcheck.checker.engines.reference import StopSearch
-from roamcheck.checker.engines.stopping import is_outcome_decided
+from roamcheck.checker.engines.reference import StopSearch, is_outcome_decided
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import finite_counterexample
 from roamcheck.checker.spark.failures import package_versions

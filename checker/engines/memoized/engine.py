@@ -1,6 +1,12 @@
 """The reference explorer's search, run on the memo tables of `memo_tables.py`.
 
 It needs neither NumPy nor Numba, which makes it the fastest engine for small and mid-size models.
+It finds the same states in the same order as the reference explorer. Besides the memo tables, it
+saves work by checking in a new state only the predicates that read a slot which the last step may
+have changed: the parent has passed the others.
+
+At a *milestone*, a given number of states, a callback decides whether the search goes on or is
+handed over, to the partial-order reduction or the compiled engine.
 """
 
 from __future__ import annotations
@@ -25,7 +31,9 @@ Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool]]
 
 
 def make_check(memo: PredicateMemo) -> Check:
-    project, passed = projection(tuple(memo.predicate.observed)), set[Hashable]()
+    """Return a predicate's `Check`, with which a row that is known to pass costs one lookup."""
+    project = projection(tuple(memo.predicate.observed))
+    passed = set[Hashable]()
 
     def fails(row: Row) -> bool:
         if memo.fails(row):
@@ -39,7 +47,9 @@ def make_check(memo: PredicateMemo) -> Check:
 
 
 def written_slots(step: Step) -> frozenset[int | None]:
-    footprint, budget = step.footprint, step.cost and step.cost[0]
+    """Return the slots that a step may change, which include those that it reads."""
+    footprint = step.footprint
+    budget = None if step.cost is None else step.cost[0]
     return frozenset((footprint.takes, budget, *footprint.reads, *footprint.appends))
 
 
@@ -77,6 +87,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         super().run(observe)
 
     def index_invariants(self) -> None:
+        """List for each step the undecided invariants and goals that it may affect."""
         self.invariant_checks = self.checks_by_step(
             predicate
             for prop in self.model.properties
@@ -101,9 +112,12 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return row if self.canonical is None else self.canonical(row)
 
     def expand(self, i: int) -> None:
-        row, fired, lookup, canonical = self.states[i], self.fired, self.ids.get, self.canonical
-        steps, targets, is_active = [], [], False
-        self.current_step = -1
+        """Fire every enabled step in state i, and record the edges. Raises StepFailed."""
+        row = self.states[i]
+        fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
+        steps, targets = [], []
+        is_active = False  # whether a node's step leaves the state
+        self.current_step = -1  # `transitions` sets it if the exception is a step's
         try:
             for step, after in self.transitions(row, self.quiescent[i] > 0):
                 target: int | None
@@ -126,7 +140,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         except Exception as cause:
             if self.current_step < 0 or isinstance(cause, MemoryError):
                 raise
-            self.failed_state, failed = i, self.model.steps[self.current_step]
+            self.failed_state = i
+            failed = self.model.steps[self.current_step]
             error = self.reference_error(failed, row, cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         if self.keeps_edges or not is_active:
@@ -166,7 +181,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """Set the next milestone or stop. With `first`, look for a lasso at the first one."""
         if self.seeks_early_lasso:
             self.seeks_early_lasso = False
-            self.check_liveness(range(len(self.graph.out) - 1))
+            self.check_liveness(self.expanded_states())
             if self.liveness.counterexamples:
                 raise StopSearch
             self.liveness = LivenessResult()
@@ -176,6 +191,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             raise StopSearch
 
     def check_state(self, i: int) -> None:
+        """Check state i, and stop watching the properties that it decides."""
         decided = len(self.counterexamples)
         super().check_state(i)
         if len(self.counterexamples) > decided:
@@ -207,7 +223,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
         """Return the result so far, with statistics of the memo tables."""
-        slots, steps = self.model.layout.slots, self.model.steps
+        slots = self.model.layout.slots
+        steps = self.model.steps
         values = {spec.name: len(ids) for spec, ids in zip(slots, self.value_ids, strict=True)}
         evaluations = {str(step): times for step, times in zip(steps, self.evaluated, strict=True)}
         return replace(

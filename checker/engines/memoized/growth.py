@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import fields, is_dataclass
 from itertools import islice, pairwise
@@ -28,45 +29,56 @@ MAX_SNAPSHOTS = 100  # sampled per class node, because listing its paths is slow
 def fastest_growing(tables: MemoTables) -> str:
     """Name the variable or node field that gained most values lately, and so may be unbounded."""
     recent = len(tables.values) // 2  # values are numbered in the order of discovery
-    best, description = (-1, -1), ""
     links = LinkSlots.of(tables.model)
+    queues = links.channels | links.returns | links.ended
+    best = (-1, -1)  # recent values, and all values
+    description = ""
     for slot, spec in enumerate(tables.model.layout.slots):
-        interned = tables.value_ids[slot]
-        is_queue = slot in links.channels | links.returns | links.ended or spec.name.startswith(
-            "(links of "
-        )
-        parts: dict[str, dict[Any, int]] = {}
-        snapshots: dict[int, Snapshot] = {}
-        for value_id in interned.values():
-            value = tables.values[value_id]
-            if isinstance(node := getattr(value, "node", None), Snapshot):
-                snapshots[value_id] = node
-            elif is_dataclass(node):
-                for field in filter(lambda field: field.compare, fields(node)):
-                    values = parts.setdefault(f"field {field.name} of {spec.name}", {})
-                    values.setdefault(getattr(node, field.name), value_id)
-            elif is_queue and isinstance(value, tuple):  # counters are finite
-                parts.setdefault(spec.name, {}).setdefault(tuple(map(payload, value)), value_id)
-            elif not isinstance(value, NetworkBudget):
-                parts.setdefault(spec.name, {})[value] = value_id
-        stride = len(snapshots) // MAX_SNAPSHOTS + 1
-        for value_id, snapshot in islice(snapshots.items(), 0, None, stride):
-            for path, text in observed_parts(snapshot):
-                parts.setdefault(f"{path} of {spec.name}", {}).setdefault(text, value_id)
+        is_queue = slot in queues or spec.name.startswith("(links of ")
+        parts, stride = values_by_part(tables, slot, is_queue)
         for name, values in parts.items():
             growth = stride * sum(value_id > recent for value_id in values.values()), len(values)
-            if growth > best:
-                examples = ", ".join(abbreviate(str(value)) for value in islice(values, 3))
-                best, description = (
-                    growth,
-                    f"{name} has had {'at least ' * (stride > 1)}{len(values):,} values,"
-                    f" such as {examples}",
-                )
-                if is_queue:
-                    description += "; Network(capacity=N) bounds queues"
-                if is_queue and model_tick(tables.model) is None:
-                    description += ", and latency=SECONDS keeps timers from outrunning messages"
+            if growth <= best:
+                continue
+            best = growth
+            examples = ", ".join(abbreviate(str(value)) for value in islice(values, 3))
+            at_least = "at least " if stride > 1 else ""
+            description = f"{name} has had {at_least}{len(values):,} values, such as {examples}"
+            if is_queue:
+                description += "; Network(capacity=N) bounds queues"
+            if is_queue and model_tick(tables.model) is None:
+                description += ", and latency=SECONDS keeps timers from outrunning messages"
     return description
+
+
+def values_by_part(
+    tables: MemoTables, slot: int, is_queue: bool
+) -> tuple[dict[str, dict[Any, int]], int]:
+    """Return the values that each part of a slot has had, and the stride of the sample.
+
+    A part is a node's field or attribute, or else the whole slot. Each of its values maps to the id
+    of the slot's value in which it first appeared.
+    """
+    name = tables.model.layout.slots[slot].name
+    parts: dict[str, dict[Any, int]] = defaultdict(dict)
+    snapshots: dict[int, Snapshot] = {}
+    for value_id in tables.value_ids[slot].values():
+        value = tables.values[value_id]
+        if isinstance(node := getattr(value, "node", None), Snapshot):
+            snapshots[value_id] = node
+        elif is_dataclass(node):
+            for field in filter(lambda field: field.compare, fields(node)):
+                values = parts[f"field {field.name} of {name}"]
+                values.setdefault(getattr(node, field.name), value_id)
+        elif is_queue and isinstance(value, tuple):  # counters are finite
+            parts[name].setdefault(tuple(map(payload, value)), value_id)
+        elif not isinstance(value, NetworkBudget):
+            parts[name][value] = value_id
+    stride = len(snapshots) // MAX_SNAPSHOTS + 1
+    for value_id, snapshot in islice(snapshots.items(), 0, None, stride):
+        for path, text in observed_parts(snapshot):
+            parts[f"{path} of {name}"].setdefault(text, value_id)
+    return parts, stride
 
 
 def observed_parts(node: Snapshot) -> Iterator[tuple[str, str]]:
@@ -92,7 +104,7 @@ def with_growth_note(
 
     def callback(progress: Progress) -> None:
         nonlocal deadline
-        if deadline is not None and progress.compiled is not None:
+        if deadline is not None and progress.compiled is not None:  # compiling is not searching
             deadline = monotonic() + SECONDS_BEFORE_NOTE
         if deadline is not None and monotonic() > deadline:
             deadline = None

@@ -3,6 +3,15 @@
 A state is a *row* of value ids. Each step and predicate is evaluated once per distinct combination
 of the values that it reads. Steps are indexed by their *trigger*, the slot whose value alone can
 disable them, so an empty channel costs one lookup however many steps serve it.
+
+Finding a row's successors takes three lookups, each filled on its first miss:
+
+1. the trigger's value gives the *cases*: the actions that it may enable, with their footprints;
+2. the values that a case reads give its *reactions*, one for each outcome of the handler;
+3. a reaction lists new value ids, and for each slot that it appends to, a map from old id to new.
+
+An exception raised while filling a table is postponed (`reraise`) until the search reaches its
+step, so that steps fail in the same order as in the reference explorer.
 """
 
 from __future__ import annotations
@@ -64,19 +73,20 @@ BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
 
 
 @dataclass(slots=True)
-class Action:
-    """A group of steps, with caches for its conditions."""
+class MemoizedAction:
+    """An action: a group of steps, one per outcome, with caches for their conditions."""
 
     group: StepGroup
-    first: int
+    first: int  # the index of `step`, which stands for the group
     step: Step
     precondition: Precondition | None
     budget: tuple[Slot, ValueCache[int | None]] | None  # what remains; None if it is too small
-    selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None
+    selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None  # a dynamic footprint
     last_case: Case | None = None  # the latest one that takes from no channel
 
     @property
     def trigger(self) -> Slot | None:
+        """The slot whose value alone can disable the action, if there is one."""
         if self.selector is not None:
             return self.selector[0]
         if self.step.footprint.takes is None and self.budget is not None:
@@ -86,7 +96,9 @@ class Action:
 
 # An action as narrowed by its trigger's value: whether it has further conditions, its footprint,
 # the key function and table of its reactions, and the channel that it takes from with its tail.
-Case = tuple[Action, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int]
+Case = tuple[
+    MemoizedAction, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +160,7 @@ class MemoTables:
         triggers: list[Slot] = []
         self.cases: list[ValueCache[tuple[Case, ...]]] = []
         for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
-            triggers.append(trigger or 0)
+            triggers.append(trigger or 0)  # without a trigger, any slot will do
             self.cases.append(ValueCache(partial(self.select_cases, [*actions])))
         self.trigger_values = itemgetter(*triggers, 0, 0)  # padded, so that it returns a tuple
         self.budget_spent = memoize(model.budget, model.spent)
@@ -194,21 +206,31 @@ class MemoTables:
 
     # ---- steps -----------------------------------------------------------------------------------
 
-    def make_actions(self) -> Iterator[Action]:
+    def make_actions(self) -> Iterator[MemoizedAction]:
+        """Yield the model's actions in step order, with empty caches."""
         for group in step_groups(self.model):
             step = group.step
             selector = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
             budget = step.cost and (step.cost[0], ValueCache(partial(self.charge, *step.cost)))
-            yield Action(group, group.first, step, make_precondition(step), budget, selector)
+            yield MemoizedAction(
+                group=group,
+                first=group.first,
+                step=step,
+                precondition=make_precondition(step),
+                budget=budget,
+                selector=selector,
+            )
 
     def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row | None]]:
         """Yield the index and successor of each enabled step; None if a guard prunes the step.
 
-        A step's exception propagates.
+        A step's exception propagates, with the step's index in `current_step`. This is the
+        engine's innermost loop, so it avoids calls.
         """
         cases = chain.from_iterable(map(getitem, self.cases, self.trigger_values(row)))
         for action, is_conditional, footprint, project, table, takes, tail in cases:
-            source, choice = row, 0
+            source = row  # with the step's cost deducted
+            choice = 0
             try:
                 if is_conditional:
                     if (precondition := action.precondition) is not None:
@@ -255,29 +277,32 @@ class MemoTables:
                 return True
         return False
 
-    def select_cases(self, actions: list[Action], value_id: int) -> tuple[Case, ...]:
+    def select_cases(self, actions: list[MemoizedAction], value_id: int) -> tuple[Case, ...]:
         """Return the cases of the actions that this value of their trigger may enable."""
         cases: list[Case] = []
         for action in actions:
             try:
                 case = self.select_case(action, value_id)
-            except Exception as error:
+            except Exception as error:  # the case's key function raises it again
                 case = action, True, Footprint(), partial(reraise, error), {}, None, 0
             if case is not None:
                 cases.append(case)
-            elif action.step.guards:
+            elif action.step.guards:  # which prune even a disabled step
                 cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))
         return tuple(cases)
 
-    def select_case(self, action: Action, value_id: int) -> Case | None:
+    def select_case(self, action: MemoizedAction, value_id: int) -> Case | None:
+        """Return an action's case for a value of its trigger, or None if that disables it."""
         footprint: Footprint | Disabled = action.step.footprint
         if action.selector is not None:
             footprint = action.selector[1](self.values[value_id])
         if isinstance(footprint, Disabled):
             return None
-        budget, takes = action.budget, footprint.takes
-        if budget is not None and budget[0] == action.trigger and budget[1][value_id] is None:
-            return None
+        if action.budget is not None:
+            slot, remaining = action.budget
+            if slot == action.trigger and remaining[value_id] is None:
+                return None
+        takes = footprint.takes
         if takes is not None and takes != action.trigger:
             return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
         if takes is not None:
@@ -286,18 +311,18 @@ class MemoTables:
             action.last_case = self.make_case(action, footprint, value_id)
         return action.last_case
 
-    def make_case(self, action: Action, footprint: Footprint, channel: int) -> Case | None:
+    def make_case(self, action: MemoizedAction, footprint: Footprint, channel: int) -> Case | None:
         """Return an action's case, or None if it takes from `channel` and that is empty."""
-        takes, tail = footprint.takes, 0
+        takes = footprint.takes
+        tail = 0
         if takes is None:
             message = identity(footprint.message)
         elif channel in self.channels:
             message, tail = self.channels[channel]
         elif items := cast("tuple[SlotItem, ...]", self.values[channel]):
-            message, tail = self.channels[channel] = (
-                identity(items[0]),
-                self.intern(takes, items[1:]),
-            )
+            message = identity(items[0])
+            tail = self.intern(takes, items[1:])
+            self.channels[channel] = message, tail
         else:
             return None
         accesses = takes, footprint.reads, footprint.appends, footprint.emptiness_only
@@ -307,7 +332,9 @@ class MemoTables:
 
     def key_function(self, footprint: Footprint) -> Callable[[Row], Hashable]:
         """Return a function that extracts from a row what a step with this footprint reads."""
-        reads, channels, values = footprint.reads, footprint.emptiness_only, self.values
+        reads = footprint.reads
+        channels = footprint.emptiness_only  # the step only asks whether these are empty
+        values = self.values
         if not channels:
             return projection(reads)
         if (reads, channels) not in self.key_functions:
@@ -319,7 +346,12 @@ class MemoTables:
         return self.key_functions[reads, channels]
 
     def evaluate_action(
-        self, action: Action, footprint: Footprint, row: Row, table: Reactions, key: Hashable
+        self,
+        action: MemoizedAction,
+        footprint: Footprint,
+        row: Row,
+        table: Reactions,
+        key: Hashable,
     ) -> tuple[Reaction, ...]:
         """Evaluate an action's steps, then cache and return the effects of the enabled ones."""
         head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
@@ -338,11 +370,13 @@ class MemoTables:
                 elif isinstance(effect, Exception):
                     raise effect.with_traceback(None)
             except Exception as error:  # the earlier outcomes fire first
-                return (*reactions, (choice, (), ((0, ValueCache(partial(reraise, error))),)))
+                raising_append = (0, ValueCache[int](partial(reraise, error)))
+                return (*reactions, (choice, (), (raising_append,)))
         result = table[key] = tuple(reactions)
         return result
 
     def make_reaction(self, choice: int, effect: Effect) -> Reaction:
+        """Translate the effect of an action's outcome number `choice` into value ids."""
         changes = [(slot, self.intern(slot, value)) for slot, value in effect.writes]
         appends = []
         for slot, messages in effect.sends:

@@ -1,4 +1,8 @@
-"""Memoize predicates on rows of value ids, by the parts of the values that they read."""
+"""Memoize predicates on rows of value ids, by the parts of the values that they read.
+
+A predicate often reads one field of a node, so many values of the slot look alike to it. Results
+are therefore keyed by equivalence classes of values rather than by their ids.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,8 @@ class ValueClasses(dict[int, int]):
     """Maps value ids, on demand, to the equivalence classes of a projection, numbered from 0."""
 
     def __init__(self, values: list[Value], projection: Projection | None) -> None:
-        self.interned, self.projection = values, projection
+        self.interned = values
+        self.projection = projection
         self.numbers: dict[Hashable, int] = {}
 
     def __missing__(self, value_id: int) -> int:
@@ -43,12 +48,14 @@ class PredicateMemo:
     """
 
     def __init__(self, memos: PredicateMemos, predicate: Predicate) -> None:
-        self.values, self.predicate = memos.values, predicate
+        self.values = memos.values
+        self.predicate = predicate
         self.unread = {slot: memos.classes(slot, p) for slot, p in predicate.observed.items()}
         self.columns: list[tuple[Slot, ValueClasses]] = []
         self.results: dict[tuple[int, ...], bool] = {}
         if not predicate.reads_lazily:
-            self.columns, self.unread = [*self.unread.items()], {}
+            self.columns = [*self.unread.items()]
+            self.unread = {}
 
     def fails(self, row: Sequence[int]) -> bool:
         """Return whether the state violates the predicate. Exceptions propagate."""
@@ -76,6 +83,7 @@ class PredicateMemo:
         return self.predicate.check(self.arguments(row)) if self.fails(row) else None
 
     def arguments(self, row: Sequence[int]) -> tuple[Value, ...]:
+        """Return the values of the slots that the predicate reads."""
         return tuple([self.values[row[slot]] for slot in self.predicate.reads])
 
 

@@ -30,7 +30,8 @@ class Symmetry:
     """A network's permutation group, acting on value ids. An id also determines its slot."""
 
     def __init__(self, groups: Sequence[Sequence[str]], generators: Iterable[Automorphism]) -> None:
-        self.generators, self.names = [*generators], [*chain(*groups)]
+        self.generators = [*generators]
+        self.names = [*chain(*groups)]
         self.is_enumerated = prod(factorial(len(group)) for group in groups) <= MAX_ENUMERATED
         later_names = [name for group in groups for name in group[1:]]
         # By name: the generator that swaps it with its predecessor, or -1 at the start of a group.
@@ -44,11 +45,13 @@ class Symmetry:
         self.swapped: list[list[int]] = []  # [id][generator]
         self.permuted: list[list[int]] = []  # [id][permutation], if the group is enumerated
         self.signatures: list[list[int]] = []  # [id][name], otherwise
-        self.random, self.lock = Random(0), RLock()
+        self.random = Random(0)
+        self.lock = RLock()
 
     def spanning_tree(self) -> list[tuple[int, int]]:
         """Return each permutation but the identity as (an earlier one, the generator to apply)."""
-        permutations, words = [[*range(len(self.names))]], []
+        permutations = [[*range(len(self.names))]]
+        words = []
         for index, permutation in enumerate(permutations):  # the list grows during the loop
             for generator, images in enumerate(self.name_images):
                 if (product := [images[name] for name in permutation]) not in permutations:
@@ -66,15 +69,18 @@ class Symmetry:
         return self.ids[key]
 
     def add_orbit(self, slot: int, value: Any) -> None:
+        """Intern a value and all its renamings, and tabulate how the group acts on them."""
         first = len(self.values)
-        ids, orbit, swapped = {(slot, identity(value)): first}, [(slot, value)], []
+        ids = {(slot, identity(value)): first}
+        orbit = [(slot, value)]
+        swapped = []
         for source, member in orbit:  # the list grows during the loop
             require_small_orbit(len(orbit))
             targets = []
             for generator in self.generators:
                 target, image = generator.slots[source], generator.value(source, member)
                 targets.append(ids.setdefault((target, identity(image)), first + len(orbit)))
-                if len(ids) > len(orbit):
+                if len(ids) > len(orbit):  # the image is new
                     orbit.append((target, image))
             swapped.append(targets)
         self.values += orbit
@@ -83,9 +89,10 @@ class Symmetry:
             self.permuted += map(self.all_images, ids.values())
         else:
             self.add_signatures(range(first, len(self.values)))
-        self.ids |= ids
+        self.ids |= ids  # last, because `intern` reads it without the lock
 
     def all_images(self, value_id: int) -> list[int]:
+        """Return a value's image under each permutation, starting with the identity."""
         images = [value_id]
         for earlier, generator in self.words:
             images.append(self.swapped[images[earlier]][generator])
@@ -96,7 +103,8 @@ class Symmetry:
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
         for start in range(len(self.names)):
-            weight, stack = 1 + self.random.getrandbits(SIGNATURE_BITS), [(orbit[0], start)]
+            weight = 1 + self.random.getrandbits(SIGNATURE_BITS)
+            stack = [(orbit[0], start)]
             while stack:
                 value_id, name = stack.pop()
                 if not signatures[value_id][name]:
@@ -107,16 +115,22 @@ class Symmetry:
     def canonical(self, ids: Sequence[int]) -> tuple[int, ...]:
         """Return a key that two states share only if one is a renaming of the other."""
         if self.is_enumerated:
-            return tuple(min(map(sorted, zip(*map(self.permuted.__getitem__, ids), strict=True))))
+            # An id determines its slot, so the sorted ids identify a state.
+            images = zip(*map(self.permuted.__getitem__, ids), strict=True)
+            return tuple(min(map(sorted, images)))
+        # A name's rank is the sum of its roles in all values.
         ranks = [*map(sum, zip(*map(self.signatures.__getitem__, ids), strict=True))]
-        for start in range(len(ranks)):  # insertion sort
+        # Sort each group by insertion, and apply every swap of two names to the state as well.
+        for start in range(len(ranks)):
             name = start
             while (generator := self.swap_before[name]) >= 0 and ranks[name - 1] > ranks[name]:
                 ranks[name - 1], ranks[name] = ranks[name], ranks[name - 1]
-                ids, name = [self.swapped[value_id][generator] for value_id in ids], name - 1
+                ids = [self.swapped[value_id][generator] for value_id in ids]
+                name = name - 1
         return tuple(sorted(ids))
 
     def state_key(self, state: Sequence[Any]) -> tuple[int, ...]:
+        """Return the canonical key of a state that is given by its values."""
         return self.canonical([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def representatives(self, values: Sequence[Any]) -> Callable[[Row], Row]:

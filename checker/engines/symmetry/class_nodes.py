@@ -21,7 +21,8 @@ class SnapshotRenamer:
     """Renames a form, then thaws and freezes it so that its sets are in canonical order again."""
 
     def __init__(self, lowering: Lowering) -> None:
-        self.nodes, self.merger = lowering.nodes, lowering.merger
+        self.nodes = lowering.nodes
+        self.merger = lowering.merger
         self.images: dict[tuple[Swap, str], Any] = {}
         # By node and class: the initial states' definitions, by their constructor's arguments.
         self.definitions: dict[tuple[str, type], dict[bytes, NodeDefinition]] = {}
@@ -31,14 +32,17 @@ class SnapshotRenamer:
                 by_arguments[canonical(state.definition.arguments)] = state.definition
 
     def __call__(self, swap: Swap, value: Any) -> Any:
+        """Return the memoized image of a snapshot or packet. Raises SymmetryUnavailable."""
         if (swap, value.digest) not in self.images:
             image = self.rename(swap, value)
             if not is_same(self.rename(swap, image), value):
                 raise SymmetryUnavailable(f"the names in {value!r} cannot be swapped reversibly")
-            self.images[swap, value.digest], self.images[swap, image.digest] = image, value
+            self.images[swap, value.digest] = image
+            self.images[swap, image.digest] = value
         return self.images[swap, value.digest]
 
     def rename(self, swap: Swap, value: Any) -> Any:
+        """Return the image of a packet, or of a snapshot as a state of the renamed node."""
         if not isinstance(value, MergedSnapshot):
             return self.nodes.packer.pack(self.thaw(swap, value.form))
         state = value.variants[0]
@@ -46,19 +50,23 @@ class SnapshotRenamer:
             raise SymmetryUnavailable(
                 f"{value.name} cannot be copied: it has a generator, an opaque object or `ignore`"
             )
-        definition, node = self.counterpart(swap, state.definition), self.thaw(swap, state.form)
+        definition = self.counterpart(swap, state.definition)
+        node = self.thaw(swap, state.form)
         renamed = self.nodes.table.intern(definition, node, swap.timers(state.timers), None)
         snapshot = self.merger.snapshot(renamed)
         return snapshot.failed if value.has_failed else snapshot
 
     def thaw(self, swap: Swap, form: Form) -> Any:
+        """Return a live object for the renamed form."""
         try:
             return thaw(rename_terms(swap, form), self.nodes.references)
         except UnsupportedState as error:
             raise SymmetryUnavailable(f"a renamed value cannot be rebuilt: {error}") from None
 
     def counterpart(self, swap: Swap, definition: NodeDefinition) -> NodeDefinition:
-        name, kind = swap(definition.name), definition.kind
+        """Return the renamed node's definition, by preference one with the renamed arguments."""
+        name = swap(definition.name)
+        kind = definition.kind
         candidates = self.definitions.get((name, kind))
         if candidates is None:
             example = f"{definition.name} is a {kind.__name__}, but {name} is not"

@@ -1,4 +1,9 @@
-"""A compiler that verifies each call of a handler, query or function move on its whole orbit."""
+"""A compiler that verifies each call of a handler, query or function move on its whole orbit.
+
+The reduced search visits only one state of each orbit, so user code that favours a name could go
+unnoticed. Each new input is therefore also run under all its renamings, and the results compared.
+An exception is a result like any other.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,8 @@ from .orbits import Equivariance, asymmetry, shortened
 from .renaming import ObjectRenamer, Swap
 from .structure import UNIFORM_HINT, Automorphism, move_text
 
+MoveCall = tuple[Callable[[Any], object], object]  # a function move, and its argument
+
 
 class SymmetricCompiler(NetworkCompiler):
     """Builds the same steps as its base class. They raise ModelError at an asymmetry."""
@@ -28,7 +35,8 @@ class SymmetricCompiler(NetworkCompiler):
         self.groups = [[name for name in self.nodes if name in g] for g in self.net.symmetric]
         swaps = [Swap(*pair, self.nodes, objects) for g in self.groups for pair in pairwise(g)]
         self.automorphisms = {swap: Automorphism(self, swap) for swap in swaps}
-        self.handler_check, self.move_check = HandlerCheck(self), MoveCheck(self)
+        self.handler_check = HandlerCheck(self)
+        self.move_check = MoveCheck(self)
         self.timer_check = QueryCheck(swaps, "timers", super().timers)
         self.action_check = QueryCheck(swaps, "actions", super().actions)
 
@@ -53,6 +61,8 @@ class SymmetricCompiler(NetworkCompiler):
 
 
 class Call(NamedTuple):
+    """The input of a handler."""
+
     node: str
     state: NodeState
     event: str
@@ -95,6 +105,7 @@ class HandlerCheck(Equivariance):
             raise asymmetry(swap, example)
 
     def summary(self, node: str, outcomes: Any, rename: Callable[[Any], Any]) -> object:
+        """Return a key for the renamed outcomes of a call, in which their order does not count."""
         if isinstance(outcomes, HandlerError):
             return failure_key(outcomes)
         return {
@@ -103,15 +114,19 @@ class HandlerCheck(Equivariance):
         }
 
     def sends_key(self, node: str, sends: Sequence[Any], rename: Callable[[Any], Any]) -> Hashable:
+        """Return a key for the renamed sends: their failure, or the sends in normal order."""
         for send in sends:
             if type(send) is Raised:
                 return failure_key(send.error)
-        sends, compiler = rename(tuple(sends)), self.compiler
+        sends = rename(tuple(sends))
+        compiler = self.compiler
         order = compiler.send_orders[node]
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )
-        return identity(sends if is_interleaved or not sends[1:] else order.normalize(sends, True))
+        if is_interleaved or len(sends) < 2:
+            return identity(sends)
+        return identity(order.normalize(sends, True))
 
 
 class QueryCheck(Equivariance):
@@ -119,7 +134,8 @@ class QueryCheck(Equivariance):
 
     def __init__(self, swaps: Sequence[Swap], name: str, query: Callable[[Any], Any]) -> None:
         super().__init__(swaps)
-        self.name, self.query = name, query
+        self.name = name
+        self.query = query
 
     def key(self, argument: NodeState) -> Hashable:
         return identity(argument)
@@ -133,7 +149,9 @@ class QueryCheck(Equivariance):
         except HandlerError as error:
             return error
 
-    def compare(self, swap: Swap, argument: Any, result: Any, image: Any, actual: Any) -> None:
+    def compare(
+        self, swap: Swap, argument: NodeState, result: Any, image: NodeState, actual: Any
+    ) -> None:
         if isinstance(result, HandlerError) or isinstance(actual, HandlerError):
             commutes = failure_key(result) == failure_key(actual)
         elif self.name == "timers":
@@ -155,22 +173,32 @@ class MoveCheck(Equivariance):
         super().__init__([*compiler.automorphisms])
         self.compiler = compiler
 
-    def key(self, argument: Any) -> Hashable:
-        return id(argument[0]), identity(argument[1])
+    def key(self, argument: MoveCall) -> Hashable:
+        move, value = argument
+        return id(move), identity(value)
 
-    def rename(self, swap: Swap, argument: Any) -> Any:
-        return self.compiler.automorphisms[swap].functions[id(argument[0])], swap(argument[1])
+    def rename(self, swap: Swap, argument: MoveCall) -> MoveCall:
+        move, value = argument
+        return self.compiler.automorphisms[swap].functions[id(move)], swap(value)
 
-    def evaluate(self, argument: Any) -> Any:
+    def evaluate(self, argument: MoveCall) -> Change | str:
         return NetworkCompiler.evaluate_move(self.compiler, *argument)
 
-    def compare(self, swap: Swap, argument: Any, result: Any, image: Any, actual: Any) -> None:
+    def compare(
+        self,
+        swap: Swap,
+        argument: MoveCall,
+        result: Change | str,
+        image: MoveCall,
+        actual: Change | str,
+    ) -> None:
         if self.summary(swap(result)) != self.summary(actual):
             first, second = (f"{move_text(move)}({show(v)})" for move, v in (argument, image))
             example = f"the move {first} {result_text(result)}, but {second} {result_text(actual)}"
             raise asymmetry(swap, example, UNIFORM_HINT)
 
     def summary(self, change: Change | str) -> str | None:
+        """Return a key for a move's change; None if the move is disabled, for whatever reason."""
         if isinstance(change, str):
             return None
         if not (self.compiler.observers or self.compiler.policy.synchronous):
@@ -189,7 +217,7 @@ def failure_key(result: Any) -> tuple[Any, ...] | None:
     return type(result.error), getattr(result, "place", None)
 
 
-def show(value: Any) -> str:
+def show(value: object) -> str:
     return shortened(repr(value) if isinstance(value, str) else stable_str(value))
 
 
@@ -200,6 +228,7 @@ def result_text(result: Any) -> str:
 
 
 def outcomes_text(outcomes: Any) -> str:
+    """Describe what a handler call does, as in "gives … and sends …"."""
     if isinstance(outcomes, HandlerError):
         return result_text(outcomes)
     texts = (

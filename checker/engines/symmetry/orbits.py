@@ -17,6 +17,7 @@ SET_HINT = "keep collections of names in a frozenset, not a tuple or list, and d
 
 
 def asymmetry(swap: Swap, example: str, hint: str = SET_HINT) -> ModelError:
+    """Return the error for two nodes that are declared symmetric, but differ as in `example`."""
     return ModelError(f"symmetric: {swap} are not interchangeable: {example}; {hint}")
 
 
@@ -59,7 +60,8 @@ class Equivariance(ABC):
         """Check the orbit of an input, unless that has been done. Raises ModelError."""
         if (key := self.key(argument)) in self.verified:
             return
-        positions, orbit = {key: 0}, [(argument, self.evaluate(argument))]
+        positions = {key: 0}
+        orbit = [(argument, self.evaluate(argument))]
         for position, (member, result) in enumerate(orbit):  # the list grows during the loop
             for swap in self.swaps:
                 image = self.rename(swap, member)

@@ -1,4 +1,9 @@
-"""Predicates that verify, for each new input, that all its renamings give the same result."""
+"""Predicates that verify, for each new input, that all its renamings give the same result.
+
+Verifying every combination of whole values would be slow, so inputs are compared by what the
+predicates observe of them. That is sound only if each swap maps such a class of values to a class.
+If one does not, the model is rebuilt, and the property then observes whole values.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +43,10 @@ class PredicateCheck(Equivariance):
         filler: State,
     ) -> None:
         super().__init__([*compiler.automorphisms])
-        self.compiler, self.symmetry, self.name, self.filler = compiler, symmetry, name, filler
+        self.compiler = compiler
+        self.symmetry = symmetry
+        self.name = name
+        self.filler = filler
         self.by_scope: dict[Scope, list[Predicate]] = {}
         self.projections: dict[Slot, set[Projection | None]] = {}
         for predicate in predicates:
@@ -68,6 +76,7 @@ class PredicateCheck(Equivariance):
                     slots.append(image)
 
     def scope_image(self, swap: Swap, scope: Scope) -> Scope:
+        """Return the renamed scope. Raises ModelError if no predicate reads it."""
         image = frozenset(self.compiler.automorphisms[swap].slots[slot] for slot in scope)
         if image not in self.by_scope:
             given, missing = (", ".join(map(self.label, sorted(s))) for s in (scope, image))
@@ -75,7 +84,9 @@ class PredicateCheck(Equivariance):
         return image
 
     def verifying(self, predicate: Predicate) -> Predicate:
-        scope, intern = frozenset(predicate.reads), self.symmetry.intern
+        """Return a predicate that verifies the orbit of its input before it evaluates it."""
+        scope = frozenset(predicate.reads)
+        intern = self.symmetry.intern
         positions = {slot: n for n, slot in enumerate(predicate.reads) if slot in self.projections}
 
         def call(function: Any, values: tuple[Any, ...]) -> Any:
@@ -93,6 +104,7 @@ class PredicateCheck(Equivariance):
         )
 
     def class_of(self, value_id: int) -> int:
+        """Return the number that a value shares with those that look the same to the predicates."""
         if value_id not in self.classes:
             with self.symmetry.lock:
                 self.classify_orbit(value_id)
@@ -100,7 +112,9 @@ class PredicateCheck(Equivariance):
 
     def classify_orbit(self, value_id: int) -> None:
         """Classify a value's renamings. Requests a rebuild if a swap splits a class."""
-        swapped, classes, stack = self.symmetry.swapped, dict[int, int](), [value_id]
+        swapped = self.symmetry.swapped
+        classes = dict[int, int]()
+        stack = [value_id]
         while stack:
             if (member := stack.pop()) not in classes:
                 slot, value = self.symmetry.values[member]
@@ -114,25 +128,32 @@ class PredicateCheck(Equivariance):
         self.classes |= classes
 
     def key(self, argument: Input) -> Hashable:
-        return argument[0], *sorted(map(self.class_of, argument[1]))
+        scope, ids = argument
+        return scope, *sorted(map(self.class_of, ids))
 
     def rename(self, swap: Swap, argument: Input) -> Input:
-        (scope, ids), generator = argument, self.swaps.index(swap)
+        scope, ids = argument
+        generator = self.swaps.index(swap)
         return self.scope_images[swap][scope], [self.symmetry.swapped[i][generator] for i in ids]
 
     def evaluate(self, argument: Input) -> bool:
-        (scope, ids), state = argument, [*self.filler]
+        """Return whether any predicate on the input's scope fails."""
+        scope, ids = argument
+        state = [*self.filler]
         for slot, value in map(self.symmetry.values.__getitem__, ids):
             state[slot] = value
         return any(p.fails((*map(state.__getitem__, p.reads),)) for p in self.by_scope[scope])
 
-    def compare(self, swap: Swap, argument: Input, result: Any, image: Input, actual: Any) -> None:
+    def compare(
+        self, swap: Swap, argument: Input, result: bool, image: Input, actual: bool
+    ) -> None:
         if result != actual:
             first, second = self.describe(argument[1]), self.describe(image[1])
             example = f"{self.name} has one result for {first}, and another for {second}"
             raise asymmetry(swap, example, "it must not depend on the names or their order")
 
     def describe(self, ids: list[int]) -> str:
+        """List the slots and values of an input for an error message, without empty channels."""
         values = sorted(map(self.symmetry.values.__getitem__, ids))
         parts = (f"{self.label(s)} = {show(getattr(v, 'node', v))}" for s, v in values if v != ())
         return shortened(", ".join(parts))

@@ -59,12 +59,15 @@ def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
 def as_reduced(exploration: Exploration, model: Model) -> Exploration:
     """Name the reduction in a result. A step has fired if one that may be its image has."""
     names = sorted(model.hints.symmetry.names, key=len, reverse=True)
-    pattern, unfired = re.compile("|".join(map(re.escape, names))), {*exploration.unfired}
+    pattern = re.compile("|".join(map(re.escape, names)))
+    unfired = {*exploration.unfired}
 
     def shape(step: Step) -> str:
+        """Describe a step without the symmetric names, so that its images look the same."""
         if step.action == "partition":  # its groups are sorted, and may be exchanged
             return step.action
-        return pattern.sub("", str([step.action, *(a for a in step.arguments if a[0] != "move")]))
+        arguments = [(key, value) for key, value in step.arguments if key != "move"]
+        return pattern.sub("", str([step.action, *arguments]))
 
     fired = {shape(step) for index, step in enumerate(model.steps) if index not in unfired}
     remaining = tuple(i for i in exploration.unfired if shape(model.steps[i]) not in fired)

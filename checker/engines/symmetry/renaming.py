@@ -26,7 +26,8 @@ class Swap:
     def __init__(
         self, first: str, second: str, nodes: Collection[str], objects: ObjectRenamer | None
     ) -> None:
-        self.names, self.objects = {first: second, second: first}, objects
+        self.names = {first: second, second: first}
+        self.objects = objects
         self.rename_compound = memoize(self.rebuild)
         self.renames_words = all(name.isalnum() for name in nodes)  # else they could overlap
 
@@ -34,6 +35,7 @@ class Swap:
         return " and ".join(self.names)
 
     def __call__(self, value: Any) -> Any:
+        """Return the value with the two names exchanged wherever they occur as strings."""
         kind = type(value)
         if kind is str:
             return self.names.get(value, value)
@@ -50,6 +52,7 @@ class Swap:
         return tuple(sorted((self.timer(name), *rest) for name, *rest in entries))
 
     def rebuild(self, value: Any) -> Any:
+        """Return the image of a value that is not a scalar. Raises SymmetryUnavailable."""
         kind: Any = type(value)
         if kind is tuple or kind is frozenset:
             return kind(map(self, value))
@@ -90,7 +93,7 @@ def record_base(kind: Any) -> type | None:
         return None
     for base in (tuple, frozenset, object):
         try:
-            base.__new__(kind)
+            base.__new__(kind)  # Python refuses this unless `base` supplies the class's layout
         except TypeError:
             continue
         return base

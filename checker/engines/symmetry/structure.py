@@ -29,7 +29,8 @@ class Automorphism:
     """A swap, applied to whole states. Raises ModelError unless it maps the network to itself."""
 
     def __init__(self, layout: NetworkLayout, swap: Swap) -> None:
-        self.layout, self.swap = layout, swap
+        self.layout = layout
+        self.swap = swap
         self.functions: dict[int, Any] = {}  # by the address of a function move: its image
         self.origins: dict[Origin, Origin] = {}
         self.unordered = set() if layout.policy.is_fifo else {*layout.channels}
@@ -56,9 +57,13 @@ class Automorphism:
 
     def state(self, state: Sequence[Any]) -> tuple[Any, ...]:
         """Return the image of a state. Its last slot, the origin, may be left out."""
+        # A swap is its own inverse, so `slots` also says where each new value comes from.
         return tuple(self.value(slot, state[slot]) for slot in self.slots[: len(state)])
 
     def slot_image(self, name: SlotName) -> int:
+        """Return the index of the renamed slot. Raises ModelError if the network lacks it."""
+        # A pair names a channel. Other tuples begin with a tag, as in ("blocked", u, v).
+        # The tag is never renamed, even if a node has the same name.
         is_tagged = isinstance(name, tuple) and len(name) != 2
         image = (name[0], *self.swap(name[1:])) if is_tagged else self.swap(name)
         if image not in self.layout.slot:
@@ -67,6 +72,7 @@ class Automorphism:
         return self.layout.slot[image]
 
     def require_invariant_links(self) -> None:
+        """Raise ModelError unless the swap maps links to links, and synchronous ones likewise."""
         links = {(u, v) for u, peers in self.layout.links.items() for v in peers}
         for keyword, pairs in ("links", links), ("at_once", self.layout.policy.synchronous):
             for pair in sorted(pairs):
@@ -76,7 +82,8 @@ class Automorphism:
 
     def match_crash_budgets(self) -> list[int]:
         """Return the permutation of the counters in the crash budget."""
-        crashes, swap = self.layout.net.crashes, self.swap
+        crashes = self.layout.net.crashes
+        swap = self.swap
         if not isinstance(crashes, Mapping):
             return [0]
         if len({crashes.get(name, 0) for name in swap.names}) > 1:
@@ -129,6 +136,11 @@ class Automorphism:
             self.origins[origin] = origins[identity(image)]
 
     def initial_mismatch(self, state: Sequence[Any], image: Sequence[Any]) -> Exception:
+        """Return the error for an initial state whose image is not an initial state.
+
+        Class nodes that differ only in the order of their dicts are not the user's mistake, so the
+        search then goes on without the reduction.
+        """
         slot = [*map(is_same, state, image)].index(False)
         name, source = (slot_label(self.layout.names[s]) for s in (slot, self.slots[slot]))
         actual, renamed = (

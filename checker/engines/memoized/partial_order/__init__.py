@@ -2,7 +2,7 @@
 
 A network's declared footprints let every node send on every link, so nearly all steps seem to
 conflict. This package instead records the accesses that each step has been seen to make
-(`accesses.py`, `visibility.py`), and builds stubborn sets from that record (`stubborn.py`).
+(`accesses.py`), and builds stubborn sets from that record (`stubborn.py`).
 
 Soundness
 ---------

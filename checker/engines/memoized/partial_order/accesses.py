@@ -3,10 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import cache
 from typing import NamedTuple
 
 from roamcheck.checker.engines.memoized.memo_tables import Row, projection
-from roamcheck.model.interface import Disabled, Footprint, Model, Slot, Step, Value, extend
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.model.interface import (
+    Disabled,
+    Footprint,
+    Layout,
+    Model,
+    Predicate,
+    Slot,
+    Step,
+    Value,
+    extend,
+)
 
 # TAKE and APPEND use opposite ends of a FIFO channel, and nothing else of it. WAIT finds it empty.
 READ, WRITE, TAKE, APPEND, WAIT = MODES = range(5)
@@ -45,7 +58,9 @@ class AccessTable:
     """One step's accesses, memoized by the slots that can disable it before its handler runs."""
 
     def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:
-        self.slots, self.step, self.values = model.layout.slots, step, values
+        self.slots = model.layout.slots
+        self.step = step
+        self.values = values
         self.selector = model.hints.dynamic_footprints.get((step.action, step.arguments))
         gates = [gate[0] for gate in (step.cost, self.selector) if gate is not None]
         if step.footprint.takes is not None:
@@ -60,7 +75,8 @@ class AccessTable:
 
     def compute(self, row: Row) -> Accesses:
         """Follow the stages of a step (cost, footprint, dequeue) until one disables it."""
-        reads, footprint = set(), self.step.footprint
+        reads = set()
+        footprint = self.step.footprint
         for gate in (self.step.cost, self.selector):
             if gate is not None:
                 slot, evaluate = gate
@@ -73,9 +89,52 @@ class AccessTable:
         if any(not self.values[row[slot]] for slot in takes):
             return Accesses(access(READ, reads) | access(TAKE, takes) | access(WAIT, takes))
         appends = set(footprint.appends)
+        # TAKE and APPEND commute only at opposite ends of a FIFO channel. Other uses are reads.
         reads |= {*footprint.reads, *(takes & appends)}
         reads |= {slot for slot in takes | appends if self.slots[slot].append is not extend}
         modes = dict.fromkeys(takes, TAKE) | dict.fromkeys(appends, APPEND)
         modes |= dict.fromkeys(reads, WRITE)
         outputs = tuple((slot, access(mode, [slot])) for slot, mode in modes.items())
         return Accesses(access(READ, reads) | access(TAKE, takes), outputs)
+
+
+class Visibility:
+    """Which changes of a slot an invariant or goal can observe.
+
+    Each predicate gets a pseudo slot, which a step writes if it changes anything that the predicate
+    reads. All such steps then conflict, so every order of them is explored.
+    """
+
+    def __init__(
+        self, layout: Layout, values: list[Value], predicates: Sequence[Predicate]
+    ) -> None:
+        self.slots = layout.slots
+        memos = PredicateMemos(values)
+        self.memos = [memos[predicate] for predicate in predicates]
+        self.lazy = [memo for memo in self.memos if memo.unread]
+        self.changes = cache(self.find_changes)
+
+    def learn_reads(self, row: Row) -> bool:
+        """Return whether a predicate reads a slot in this state that it has not read before."""
+        has_grown = False
+        for memo in self.lazy:
+            known = len(memo.columns)
+            # The search reports an exception, unless it no longer evaluates the predicate.
+            with suppress(Exception):
+                memo.fails(row)
+            has_grown |= len(memo.columns) > known
+        if has_grown:
+            self.changes.cache_clear()
+        return has_grown
+
+    def find_changes(self, slot: Slot, before: int, after: int) -> int:
+        """Return the writes to pseudo slots that a change between two value ids implies."""
+        # A step need not read a FIFO channel to change it, so the result must not depend on it.
+        is_fifo = self.slots[slot].append is extend
+        observers = (
+            pseudo_slot
+            for pseudo_slot, memo in enumerate(self.memos, len(self.slots))
+            for observed, classes in memo.columns
+            if observed == slot and (is_fifo or classes[before] != classes[after])
+        )
+        return access(WRITE, observers)

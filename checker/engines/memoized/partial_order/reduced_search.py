@@ -31,7 +31,9 @@ class ReducedSearch(ReferenceSearch):
         self, full: MemoizedSearch, sets: StubbornSets, max_states: int, max_depth: int | None
     ) -> None:
         super().__init__(full.model, max_states, max_depth, full.first)
-        self.full, self.sets, self.began = full, sets, full.began
+        self.full = full
+        self.sets = sets
+        self.began = full.began
         self.counterexamples.update(full.counterexamples)
         self.initial_version = sets.version
         self.expanded = self.unreduced_states = 0
@@ -56,14 +58,17 @@ class ReducedSearch(ReferenceSearch):
         except MemoryError:
             raise
         except Exception as cause:
-            index, self.full.current_step = self.full.current_step, -1
+            index = self.full.current_step
+            self.full.current_step = -1
             failed = self.model.steps[index]
             error = self.full.reference_error(failed, row, cause)
             raise StepFailed(failed, index, *self.path(i), error) from cause
         selected = self.sets.select(row, successors)
-        if all(self.ids.get(successors[step], i + 1) <= i for step in selected):
+        leads_only_back = all(self.ids.get(successors[step], i + 1) <= i for step in selected)
+        if leads_only_back:
             selected = [*successors]
-        self.unreduced_states += 1 < len(selected) == len(successors)
+        if len(successors) > 1 and len(selected) == len(successors):
+            self.unreduced_states += 1
         if self.unreduced_states > MAX_UNREDUCED_STATES:
             raise StopSearch
         for step in selected:
@@ -77,14 +82,21 @@ class ReducedSearch(ReferenceSearch):
         complete = complete and self.sets.version == self.initial_version
         result = super().result(complete, interrupted, failed)
         verdicts = decide_verdicts(
-            self.model, self.counterexamples, result.counts, complete, failed, True, NETWORK_KINDS
+            self.model,
+            self.counterexamples,
+            result.counts,
+            complete=complete,
+            failed=failed,
+            reduced=True,
+            supports=NETWORK_KINDS,
         )
         return replace(result, verdicts=verdicts, reductions=("partial-order",))
 
     def is_exhausted(self) -> bool:
         """Return whether the pass has expanded all of its states above `max_depth`."""
         is_deep_enough = self.max_depth is not None and len(self.levels) > self.max_depth
-        return self.expanded == (self.levels[-1] if is_deep_enough else len(self.states)) > 0
+        due = self.levels[-1] if is_deep_enough else len(self.states)
+        return due > 0 and self.expanded == due
 
 
 def search_to_fixed_point(
@@ -107,4 +119,5 @@ def search_to_fixed_point(
 
 def enabled_steps(search: MemoizedSearch, row: Row) -> dict[int, Row]:
     """Return the successor of a state under each enabled step."""
-    return {step: after for step, after in search.transitions(row, False) if after is not None}
+    transitions = search.transitions(row, quiescent=False)
+    return {step: after for step, after in transitions if after is not None}

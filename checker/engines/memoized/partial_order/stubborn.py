@@ -9,8 +9,7 @@ from functools import cache
 from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.model.interface import Model, Predicate, Slot, Value
 
-from .accesses import CONFLICTS, MODES, AccessTable, set_bits
-from .visibility import Visibility
+from .accesses import CONFLICTS, MODES, AccessTable, Visibility, set_bits
 
 
 class StubbornSets:
@@ -33,7 +32,7 @@ class StubbornSets:
         """
         accesses = self.record(row, successors)
         best = enabled = sum(1 << step for step in successors)
-        tried = 0
+        tried = 0  # the seeds so far
         for seed, after in successors.items():
             if self.is_node_step[seed] and after != row and best.bit_count() > 1:
                 if members := self.closure(seed, accesses, tried):
@@ -69,18 +68,20 @@ class StubbornSets:
             if added & tried:
                 return 0
             members |= added
-            pending ^= added | 1 << step
+            pending ^= added | 1 << step  # removes `step`, and adds the new members
         return members
 
     def find_conflicts(self, step: int, accesses: int) -> int:
         """Return the steps whose record conflicts with these accesses of `step`."""
-        steps, commute, result = self.model.steps, self.model.hints.commute, 0
+        steps = self.model.steps
+        commute = self.model.hints.commute
+        result = 0
         cost = steps[step].cost
         for bit in set_bits(accesses):
             slot, mode = divmod(bit, len(MODES))
             for other_mode in CONFLICTS[mode]:
                 others = self.steps_by_access[slot, other_mode]
-                if cost is not None and slot == cost[0]:
+                if cost is not None and slot == cost[0]:  # charges to one budget may commute
                     others -= sum(
                         1 << k for k in set_bits(others) if commute(slot, steps[step], steps[k])
                     )

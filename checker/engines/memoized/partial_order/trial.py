@@ -11,8 +11,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.reference import PER_STATE_KINDS
-from roamcheck.checker.engines.stopping import is_outcome_decided
+from roamcheck.checker.engines.reference import PER_STATE_KINDS, is_outcome_decided
 from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Exploration, Progress, path_of
 from roamcheck.model.interface import Model
 
@@ -23,8 +22,10 @@ SAMPLE_STATES = 48
 MAX_EXPLORED_RATIO = 0.7  # of the sample's transitions
 MIN_GAIN = 4  # unreduced states per reduced state, up to the same depth
 # A state costs far more here than in the kernels, so only a large gain justifies a long search.
-STATES_PER_GAIN, MAX_REDUCED_STATES = 2_500, 200_000
-MAX_SHORTENING_STATES, SHORTENING_INTERVAL = 100_000, 1_000  # of the unreduced search
+STATES_PER_GAIN = 2_500
+MAX_REDUCED_STATES = 200_000
+MAX_SHORTENING_STATES = 100_000  # of the unreduced search, while it looks for shorter traces
+SHORTENING_INTERVAL = 1_000  # states between its milestones
 
 
 def is_reducible(model: Model) -> bool:
@@ -46,7 +47,8 @@ class ReductionTrial:
         fallback: Callable[[MemoizedSearch], int | None],
         observe: Callable[[Progress], None] | None,
     ) -> None:
-        self.fallback, self.observe = fallback, observe
+        self.fallback = fallback
+        self.observe = observe
         self.reduced: Exploration | None = None
 
     def __call__(self, full: MemoizedSearch) -> int | None:
@@ -65,7 +67,8 @@ class ReductionTrial:
         if result.interrupted or result.failed is not None:
             self.reduced = result
         elif result.complete or (full.first and is_outcome_decided(full.model, traced)):
-            self.reduced, full.on_milestone = result, self.shorten
+            self.reduced = result
+            full.on_milestone = self.shorten
             return self.shorten(full)
         return None
 
@@ -110,7 +113,8 @@ def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
     """Return the factor by which the reduction shrinks the levels that `full` has completed."""
     if not prunes_sample(full, sets):
         return 1
-    states, depth = full.levels[-1], len(full.levels) - 2
+    states = full.levels[-1]
+    depth = len(full.levels) - 2
     result = search_to_fixed_point(full, sets, states // MIN_GAIN + 1, depth)
     if result.interrupted:
         raise KeyboardInterrupt

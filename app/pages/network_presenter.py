@@ -120,7 +120,7 @@ class NetworkPagePresenter(PagePresenter):
         return tables
 
     def commands(self, file_name: str) -> list[str]:
-        target = Path(str(self.trace.system.required_target))
+        target = Path(str(self.trace.system.trace_files.required_target))
         model = target.name if target.is_absolute() else target
         return [f"roamcheck replay {file_name} --model {model}"]
 

@@ -128,7 +128,7 @@ class ClassSubject(LiveNode):
     """A class node under test."""
 
     def __init__(self, name: str, blueprint: Blueprint, uses_stubs: bool) -> None:
-        classes = ClassNodes(Network({name: blueprint}), False)
+        classes = ClassNodes(Network({name: blueprint}), merges_dicts=False)
         super().__init__(classes.define(name, blueprint), uses_stubs)
 
     def pack(self, message: Any) -> Any:

@@ -64,7 +64,7 @@ class Node:
         """Send `message` to each of these nodes except this one."""
         effects = handler_effects("broadcast")
         if isinstance(names, set | frozenset) and not effects.observes_send_order:
-            names = sorted(set(names), key=str)
+            names = sorted(set(names), key=str)  # so that the set's order is not a choice
         for to in names:
             if to != effects.name:
                 self.send(to, message)
@@ -77,6 +77,7 @@ class Node:
         if not callable(getattr(type(self), "timeout", None)):
             effects.refuse("sets a timer, but there is no method `timeout`")
         effects.timers[name] = tuple(seconds) if isinstance(seconds, list) else seconds
+        # A timer that is already running, perhaps because `timers()` lists it, needs a reset.
         may_be_listed = hasattr(type(self), "timers") and effects.event not in CONSTRUCTION
         if (name in effects.running or may_be_listed) and ResetTimer(name) not in effects.sends:
             effects.sends.append(ResetTimer(name))
@@ -123,7 +124,7 @@ class Blueprint:
     kwargs: dict[str, Any]
 
     def __init__(self, kind: type[Node], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        vars(self).update(kind=kind, args=args, kwargs=kwargs)
+        vars(self).update(kind=kind, args=args, kwargs=kwargs)  # __setattr__ refuses
 
     def __repr__(self) -> str:
         keywords = (f"{name}={value!r}" for name, value in self.kwargs.items())
@@ -145,7 +146,8 @@ class Effects(ABC):
     observes_send_order = False  # whether the order of sends to different nodes can matter
 
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:
-        self.name, self.event = name, ""
+        self.name = name
+        self.event = ""
         self.timers: dict[str, Any] = dict(timers)  # those started with `set_timer`
         self.running: tuple[str, ...] = ()  # the timers from before this call
         self.sends: list[Any] = []
@@ -206,7 +208,8 @@ def has_handler(kind: type[Node], event: str) -> bool:
 
 def with_effects(effects: Effects, event: str, function: Callable[[], T]) -> T:
     """Return `function()`, recording in `effects`. A refusal wins over any other result."""
-    effects.event, token = event, CURRENT.set(effects)
+    effects.event = event
+    token = CURRENT.set(effects)
     try:
         return function()
     finally:
@@ -222,7 +225,8 @@ def initialize(
 
     Returns the initial values that the durable ones replaced.
     """
-    kind, before = type(node), attributes(node)
+    kind = type(node)
+    before = attributes(node)
     for name in before.keys() - vars(node).keys():  # __slots__
         object.__delattr__(node, name)
     vars(node).clear()

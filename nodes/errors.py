@@ -32,7 +32,8 @@ class HandlerError(Exception):
 
     def __init__(self, call: object, error: BaseException) -> None:
         super().__init__(str(call), error)
-        self.call, self.error = str(call), error
+        self.call = str(call)
+        self.error = error
         self.source = call  # a HandlerCall where known, from which traces take the input
 
     def __reduce__(self) -> tuple[object, ...]:

@@ -1,9 +1,9 @@
 """Call a node's handler and verify that it is a pure function.
 
-The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and repeated to
-detect nondeterminism, unless its code rules that out (`determinism.py`). If its input contains
-sets, it is repeated under their iteration orders (`set_order.py`), and different results become
-alternative outcomes.
+The engines memoize handlers, so each call is checked for mutation (`guards/mutation.py`) and
+repeated to detect nondeterminism, unless its code rules that out (`analysis/determinism.py`). If
+its input contains sets, it is repeated under their iteration orders (`values/set_order.py`), and
+different results become alternative outcomes.
 """
 
 from __future__ import annotations
@@ -47,9 +47,11 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
 
     Raises HandlerError if it raises, and ModelError if it is not a pure function.
     """
-    arguments, handler = where.arguments, where.bind(getattr(node, where.event))
+    arguments = where.arguments
+    handler = where.bind(getattr(node, where.event))
     guard = MutationGuard(node, arguments)
-    has_sets, known_objects = SET in guard.encoding, len(referents)
+    has_sets = SET in guard.encoding
+    known_objects = len(referents)
     try:
         outcomes = call_handler(where, handler, arguments, node)
     except HandlerError:
@@ -71,6 +73,7 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
 
 def has_new_objects(outcomes: list[Outcome], known: int) -> bool:
     """Return whether the outcomes hold a new object that compares by address, such as a lambda."""
+    # Encoding a value adds such objects to `referents`, which had `known` entries before the call.
     for node, sends in outcomes:
         node_identity(node)
         for send in sends:
@@ -108,7 +111,11 @@ def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
 def outcomes_in_any_order(
     where: HandlerCall, node: Any, order: SendOrder, native: list[Outcome], should_compare: bool
 ) -> list[Outcome]:
-    """Merge the outcomes of all set orders. `native` are those of the interpreter's own order."""
+    """Merge the outcomes of all set orders. `native` are those of the interpreter's own order.
+
+    Outcomes that differ only in an unobservable order of their sends count as one. The strict
+    comparison also tells apart the orders of sends to different receivers; see `SendOrder`.
+    """
 
     def keyed(outcomes: list[Outcome], is_strict: bool) -> dict[str, Outcome]:
         return {
@@ -129,7 +136,7 @@ def outcomes_in_any_order(
             require_repeatable(where, native, results[0])
         return native
     can_branch = where.event in MAY_BRANCH and is_complete
-    if not can_branch and not agree([*results, native], False):
+    if not can_branch and not agree([*results, native], is_strict=False):
         if is_complete:
             raise order_error(where, "but only start, receive and timeout may have alternatives")
         raise order_error(where, f"which has more than {MAX_ORDERS} orders")
@@ -137,15 +144,20 @@ def outcomes_in_any_order(
         raise order_error(where, "which decides whether it returns LATER")
     merged = [*results[0]]
     if can_branch:
-        known = keyed(merged, True)
+        known = keyed(merged, is_strict=True)
         for outcomes in results[1:]:
-            new = {key: each for key, each in keyed(outcomes, True).items() if key not in known}
+            found = keyed(outcomes, is_strict=True)
+            new = {key: outcome for key, outcome in found.items() if key not in known}
             known |= new
             merged += new.values()
-        if not keyed(native, False).keys() <= keyed(merged, False).keys():
+        # The native order is one of those tried, so a missing outcome means nondeterminism.
+        if not keyed(native, is_strict=False).keys() <= keyed(merged, is_strict=False).keys():
             require_repeatable(where, native, merged)
-    return [
-        (convert_sets(after, frozenset, type(after) is type(node)), convert_sets(sends, frozenset))
+    return [  # with plain frozensets in place of the views
+        (
+            convert_sets(after, frozenset, is_node=type(after) is type(node)),
+            convert_sets(sends, frozenset),
+        )
         for after, sends in merged
     ]
 

@@ -113,6 +113,7 @@ class NodeState:
         return replace(self, links=self.links - {other})
 
     def with_clocks(self, clocks: tuple[Any, ...] = ()) -> NodeState:
+        """Return this state with these clocks. Without any, it is a plain NodeState."""
         if clocks == self.clocks:
             return self
         parts = self.node, self.links, self.up
@@ -133,13 +134,16 @@ class NodeState:
         neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
         raises.
         """
-        where, before, links = HandlerCall(me, event, arguments, connection), self.node, self.links
+        where = HandlerCall(me, event, arguments, connection)
+        before = self.node
+        links = self.links
         if method_of(before, event) is None:
             if event in REQUIRED_HANDLERS:
                 kind = node_class(before).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
             return ((self, ()),)
         outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
+        # Sends to unlinked peers call `returned` one by one, so their mutual order is observable.
         if known is not None and len(known) != len(links) and method_of(before, "returned"):
             order = SendOrder(order.is_fifo, {*order.observed, *({*known} - links)})
         for node, sends in node_outcomes(where, before, order):
@@ -209,6 +213,7 @@ def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcom
 
 
 def encode_node_state(state: NodeState) -> str:
+    """Return the `identity` of a node state. Stored digests depend on the tag "Place"."""
     return f"Place({node_identity(state.node)},{identity(state.links)},{state.up})"
 
 
@@ -222,13 +227,16 @@ def call_timers(state: NodeState) -> Any:
     if is_snapshot(node):
         return node.timers()
     guard = MutationGuard(node, ())
-    has_sets, where = SET in guard.encoding, f"{type(node).__name__}.timers()"
+    has_sets = SET in guard.encoding
+    where = f"{type(node).__name__}.timers()"
+    # With sets, the result comes from a copy below; the original is called only for the guard.
     timers = node.timers() if guard.is_needed or not has_sets else None
     guard.verify(where)
     return single_result(where, node_view(node).timers, timers_key) if has_sets else timers
 
 
 def timers_key(timers: Any) -> frozenset[str]:
+    """Return a key by which results of `timers()` are compared, whatever their order."""
     return frozenset(map(identity, timers.items()) if isinstance(timers, Mapping) else ())
 
 
@@ -236,7 +244,8 @@ def call_actions(state: NodeState) -> tuple[Any, ...]:
     """Return the node's application actions, in an order that is the same in every process."""
     if isinstance(state.node, Snapshot):
         return state.node.actions()
-    where, guard = f"{type(state.node).__name__}.actions()", MutationGuard(state.node, ())
+    where = f"{type(state.node).__name__}.actions()"
+    guard = MutationGuard(state.node, ())
 
     def listed(node: Any) -> tuple[Any, ...]:
         actions = node.actions()

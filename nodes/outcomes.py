@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, fields, is_dataclass
 from functools import lru_cache, partial
 from inspect import signature
@@ -58,7 +58,7 @@ class HandlerCall:
 
 
 @lru_cache(1024)
-def takes_connection(function: Any) -> bool:
+def takes_connection(function: Callable[..., object]) -> bool:
     parameter = signature(function).parameters.get("connection")
     return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
 

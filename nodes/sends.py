@@ -61,6 +61,7 @@ class SendOrder(NamedTuple):
         """
 
         def queue(send: Any) -> tuple[str, str]:
+            """Return a send's sort key. The sort is stable, so equal keys keep their order."""
             if isinstance(send, Note):
                 return "note", str(send.to)
             if isinstance(send, ResetTimer):

@@ -1,4 +1,10 @@
-"""Run one handler of a live node, with its nondeterministic choices fixed by a script."""
+"""Run one handler of a live node, with its nondeterministic choices fixed by a script.
+
+A handler cannot be forked at `choose`, so it is run again for each sequence of choices (stateless
+search). A run follows its script, takes the first option afterwards, and records how many options
+each choice had. The options that it passed over become new scripts. Iterating over a set is a
+choice too.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +40,7 @@ from .packets import Packer, is_atomic, is_immutable
 
 T = TypeVar("T")
 Script = tuple[int, ...]  # the option to take at each choice; later choices take the first
+Timers = tuple[tuple[str, Any], ...]  # the running timers, as sorted (name, seconds) pairs
 MAX_CHOICES = 200  # in one run of a handler
 MAX_RUNS = 5_000  # of one handler on one input
 
@@ -72,9 +79,13 @@ class NodeFailure(HandlerError):
 class ScriptedCall(Effects):
     """One run of a handler."""
 
-    def __init__(self, definition: NodeDefinition, node: Node, timers: Any, script: Script) -> None:
+    def __init__(
+        self, definition: NodeDefinition, node: Node, timers: Timers, script: Script
+    ) -> None:
         super().__init__(definition.name, timers)
-        self.definition, self.node, self.script = definition, node, script
+        self.definition = definition
+        self.node = node
+        self.script = script
         self.observes_send_order = definition.observes_send_order
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
@@ -90,6 +101,7 @@ class ScriptedCall(Effects):
             self.refuse(str(error))
 
     def pick(self, count: int) -> int:
+        """Return the script's option for the next choice, or 0 beyond the script's end."""
         position = len(self.widths)
         if count == 1:
             return 0
@@ -99,11 +111,14 @@ class ScriptedCall(Effects):
         return self.script[position] % count if position < len(self.script) else 0
 
     def pick_order(self, count: int) -> int:
+        """Like `pick`, but note that this choice is about the order of a set."""
         if count > 1:
             self.order_choices.add(len(self.widths))
         return self.pick(count)
 
     def sort_key(self, value: Any) -> str:
+        """Order set members by their frozen forms, which hold no addresses or hashes."""
+
         def key() -> str:
             return repr(freeze(value, self.definition.references, lenient=True).form)
 
@@ -119,7 +134,8 @@ class ScriptedCall(Effects):
 
             def invoke() -> Any:
                 if is_new:
-                    return initialize(self, self.node, arguments[0][0], dict(arguments[0][1]))
+                    args, keywords = arguments[0]
+                    return initialize(self, self.node, args, dict(keywords))
                 if call.event in QUERIES:
                     return run_query(self, self.node, call.event)
                 return run_handler(self, self.node, call.event, arguments, call.connection)
@@ -135,7 +151,7 @@ class ScriptedCall(Effects):
         except (Exception, SystemExit) as error:
             clear_frames(error.__traceback__)  # they would keep the live node alive
             raise NodeFailure(call, error) from error
-        return is_new or result
+        return True if is_new else result  # a constructor cannot defer
 
     def require_unshared(self, replaced: dict[str, Any]) -> None:
         """Refuse a restart after which the node still refers to a replaced initial value."""
@@ -154,11 +170,12 @@ class ScriptedCall(Effects):
                 yield (*taken[:position], option)
 
 
-def is_mutable(value: Any) -> bool:
+def is_mutable(value: object) -> bool:
+    """Return whether a value is data that can change. Callables and sentinels are not."""
     return not (is_immutable(value) or callable(value) or type(value) is object)
 
 
-def refers_to(node: Node, target: Any) -> bool:
+def refers_to(node: Node, target: object) -> bool:
     """Return whether `target` is reachable from the node, other than through classes or globals."""
     queue: list[Any] = [node]
     visited = set()
@@ -175,12 +192,13 @@ def refers_to(node: Node, target: Any) -> bool:
 def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T]]) -> Sequence[T]:
     """Return the result of `run` (None: LATER) for each sequence of choices. Raises ModelError."""
     scripts: list[Script] = [()]
-    results, runs = [], []
+    results = []
+    runs = []
     for script in scripts:  # the list grows during the loop
         finished, result = run(script)
         results.append(result)
         picks = script + (0,) * (len(finished.widths) - len(script))
-        runs.append(ChoicePath(picks, finished.order_choices, result is None))
+        runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))
         scripts += finished.alternatives()
         if len(scripts) > MAX_RUNS:
             raise ModelError(
@@ -193,13 +211,19 @@ def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T
 
 
 class ChoicePath(NamedTuple):
+    """The choices that one run of a handler made."""
+
     picks: Script
-    order_choices: set[int]
-    defers: bool
+    order_choices: set[int]  # the positions of those that picked a set order
+    defers: bool  # whether the run returned LATER
 
 
 def may_block(runs: Sequence[ChoicePath], position: int = 0) -> bool:
-    """Return whether some order of the sets makes the handler defer, whatever it chooses."""
+    """Return whether some order of the sets makes the handler defer, whatever it chooses.
+
+    The runs form a tree of choices, and agree before `position`. At a choice of set order, one
+    blocking branch suffices; at a `choose`, all must block.
+    """
     if len(runs) == 1:
         return runs[0].defers
     branches: dict[int, list[ChoicePath]] = {}

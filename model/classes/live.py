@@ -22,7 +22,7 @@ from roamcheck.nodes.class_node import (
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.values.freezing import freeze
+from roamcheck.nodes.values.freezing import Form, freeze
 
 from .calls import NodeDefinition, Script
 from .savepoint import Savepoint
@@ -51,7 +51,7 @@ class RewindPoint(NamedTuple):
 
     node: Node
     savepoint: Savepoint
-    form: Any
+    form: Form  # shows whether a rewind has succeeded
     timers: dict[str, Any]
     history: InputLog | None  # None once it has become too long
 
@@ -61,7 +61,9 @@ class LiveCall(Effects):
 
     def __init__(self, live: LiveNode, chooser: Chooser) -> None:
         super().__init__(live.definition.name, live.timers)
-        self.node, self.packer, self.chooser = live.node, live.definition.packer, chooser
+        self.node = live.node  # passed to stubs
+        self.packer = live.definition.packer
+        self.chooser = chooser
         self.script: list[int] = []
 
     def pack(self, message: Any) -> Any:
@@ -74,6 +76,7 @@ class LiveCall(Effects):
         return self.select(range(count))
 
     def select(self, options: Sequence[T]) -> T:
+        """Let the chooser decide, and record its answer so that the call can be repeated."""
         self.script.append(self.chooser(options))
         return options[self.script[-1]]
 
@@ -84,7 +87,8 @@ class LiveNode:
     def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
         self.definition = definition
         self.stubs = definition.stubs if uses_stubs else nullcontext()
-        self.node, self.timers = allocate(definition.kind), dict[str, Any]()
+        self.node = allocate(definition.kind)
+        self.timers: dict[str, Any] = {}
         self.history: InputLog | None = None
         self.handle(HandlerCall(definition.name, "__init__"))
 
@@ -93,9 +97,10 @@ class LiveNode:
         effects = LiveCall(self, chooser)
         if not self.invoke(effects, call):
             return None
-        self.timers, earlier = effects.timers, self.history
+        self.timers = effects.timers
+        earlier = self.history
         if call.event == "__init__":
-            self.history = InputLog(call, (), None, 0)
+            self.history = InputLog(call, script=(), earlier=None, length=0)
         elif earlier is not None and earlier.length < MAX_RECORDED_INPUTS:
             self.history = InputLog(call, tuple(effects.script), earlier, earlier.length + 1)
         else:
@@ -107,6 +112,10 @@ class LiveNode:
         return [*self.invoke(LiveCall(self, first_option), HandlerCall(self.definition.name, name))]
 
     def invoke(self, effects: LiveCall, call: HandlerCall) -> Any:
+        """Run a query, the constructor or a handler, with fresh copies of its arguments.
+
+        Returns a query's items, or else whether the event was handled rather than deferred.
+        """
         packer = self.definition.packer
         if len(packer.by_form) > MAX_CACHED_MESSAGES:
             packer.by_form.clear()
@@ -123,13 +132,19 @@ class LiveNode:
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
 
-    def form(self) -> Any:
+    def form(self) -> Form:
         """Return the frozen form of as much of the state as can be read."""
         ignore = self.definition.kind.ignore
         return freeze(self.node, self.definition.references, ignore=ignore, lenient=True).form
 
     def rewind_point(self) -> RewindPoint:
-        return RewindPoint(self.node, Savepoint(self.node), self.form(), self.timers, self.history)
+        return RewindPoint(
+            node=self.node,
+            savepoint=Savepoint(self.node),
+            form=self.form(),
+            timers=self.timers,
+            history=self.history,
+        )
 
     def rewind(self, rewind_point: RewindPoint, undone: object) -> None:
         """Go back to a point. Raises ModelError, naming the call `undone`, if that fails."""

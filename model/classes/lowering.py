@@ -1,4 +1,9 @@
-"""Turn a network with class nodes into one that the step compiler accepts."""
+"""Turn a network with class nodes into one that the step compiler accepts.
+
+The work has two lifetimes. `ClassNodes` holds what is true of the user's code, such as the memoized
+reactions, and survives when the model is rebuilt. `Lowering` holds what one build assumes, such as
+which dict orders are irrelevant, and is replaced when an assumption fails.
+"""
 
 from __future__ import annotations
 
@@ -25,10 +30,12 @@ from roamcheck.nodes.values.sets import MAX_PERMUTED
 from .calls import NodeDefinition
 from .merging import Merger
 from .packets import Packer
-from .table import LocalState, ReactionTable
+from .table import LocalState, LocalStateTable
 from .views import FRESH_COPIES, Views
 
-MANY_STATES, MANY_VARIANTS = 1_000, 5  # local states of a node, and per snapshot
+# A node gets a hint about dict order if it has more local states than both of these.
+MANY_STATES = 1_000
+MANY_VARIANTS = 5  # per snapshot
 ADVICE_LENGTH = 24  # warnings of one kind end in the same words
 
 
@@ -46,8 +53,10 @@ class Findings:
     def add_warnings(self, warnings: Iterable[str]) -> None:
         """Keep the most detailed warning of each kind. Only the driver needs the user's source."""
         for text in warnings:
-            if not text.startswith(NO_SOURCE.partition("{")[0]):
-                known = self.warnings.get(kind := text[-ADVICE_LENGTH:], "")
+            is_about_missing_source = text.startswith(NO_SOURCE.partition("{")[0])
+            if not is_about_missing_source:
+                kind = text[-ADVICE_LENGTH:]
+                known = self.warnings.get(kind, "")
                 self.warnings[kind] = max(known, text, key=len)
 
     def merged_with(self, own: Iterable[str]) -> list[str]:
@@ -62,20 +71,26 @@ class ClassNodes:
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         validate_keywords(network)
-        self.network, blueprints = network, network.blueprints()
-        kinds = [*dict.fromkeys(blueprint.kind for blueprint in blueprints)]
-        for problem in (problem for kind in kinds for problem in node_class_errors(kind)):
-            raise ModelError(problem)
+        self.network = network
+        kinds = [*dict.fromkeys(blueprint.kind for blueprint in network.blueprints())]
+        for kind in kinds:
+            if problem := next(node_class_errors(kind), None):
+                raise ModelError(problem)
         self.references = References([[*map(dict, network.initial_nodes())], network])
         self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
         self.packer = Packer(self.references)
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
-        self.table = ReactionTable(may_restart(network), merges_dicts, repeat_policy(network))
+        self.table = LocalStateTable(
+            may_restart=may_restart(network),
+            may_merge=merges_dicts,
+            should_repeat=repeat_policy(network),
+        )
         self.observes_send_order = observes_send_order(network)
         self.findings = Findings(self.guards)
 
     @cached_property
     def initial_states(self) -> list[dict[str, LocalState]]:
+        """For each initial configuration, the state of each class node after `__init__`."""
         states = [
             {
                 name: self.table.initial_state(self.define(name, node))
@@ -88,10 +103,18 @@ class ClassNodes:
         return states
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
-        kind, arguments = blueprint.kind, (blueprint.args, (*blueprint.kwargs.items(),))
+        """Return the definition of one node, with its constructor arguments packed."""
+        kind = blueprint.kind
+        arguments = blueprint.args, tuple(blueprint.kwargs.items())
         packed = self.packer.pack(arguments, f"{name}: an argument of {kind.__name__}")
         return NodeDefinition(
-            name, kind, packed, self.stubs[kind], self.packer, self.guards, self.observes_send_order
+            name=name,
+            kind=kind,
+            arguments=packed,
+            stubs=self.stubs[kind],
+            packer=self.packer,
+            guards=self.guards,
+            observes_send_order=self.observes_send_order,
         )
 
 
@@ -101,11 +124,11 @@ class Lowering:
     def __init__(
         self, nodes: ClassNodes, branch_limits: Container[str], excluded: Collection[str]
     ) -> None:
-        self.nodes, self.merger = nodes, Merger(nodes.table, branch_limits, excluded)
-        self.views = Views(
-            nodes.packer, nodes.table.may_merge and FRESH_COPIES not in branch_limits
-        )
-        self.inspected: tuple[int, bool] | None = None
+        self.nodes = nodes
+        self.merger = Merger(nodes.table, branch_limits, excluded)
+        shares_copies = nodes.table.may_merge and FRESH_COPIES not in branch_limits
+        self.views = Views(nodes.packer, shares_copies)
+        self.inspected: tuple[int, bool] | None = None  # the progress at the last analysis
         original = nodes.network
         initial = [
             {**given, **{name: self.merger.snapshot(state) for name, state in states.items()}}
@@ -139,6 +162,7 @@ class Lowering:
         return self.nodes.findings.merged_with(self.own_warnings())
 
     def own_warnings(self) -> Iterator[str]:
+        """Yield the warnings about the handlers that have run in this process."""
         table = self.nodes.table
         yield from self.nodes.guards.warnings()
         if (call := table.sampled_call) is not None:
@@ -151,7 +175,11 @@ class Lowering:
                 f"{name}.__init__ depends on the order of a set, and only one order was tried;"
                 " iterate over sorted(...)"
             )
-        rerun = {s.definition.name for s in table.states.values() if s.has_sets > s.is_thawable}
+        rerun = {
+            state.definition.name
+            for state in table.states.values()
+            if state.has_sets and not state.is_thawable
+        }
         if rerun:
             yield (
                 f"the sets in {', '.join(sorted(rerun))} were iterated in one order only: a node"
@@ -186,7 +214,8 @@ def guard_roots(network: Network) -> Iterator[object]:
 
 def repeat_policy(network: Network) -> Callable[[], bool]:
     """Return whether to run the next handler twice: always, unless all code is deterministic."""
-    scan, calls = cache(lambda: ReachableState([*node_inputs(network)])), count()
+    scan = cache(lambda: ReachableState([*node_inputs(network)]))  # a short search never needs it
+    calls = count()
     return lambda: next(calls) < REPEATED_CALLS or bool(network.harmless) or scan().should_repeat()
 
 
@@ -200,6 +229,7 @@ def node_inputs(network: Network) -> Iterator[object]:
 
 
 def may_restart(network: Network) -> bool:
+    """Return whether a node may restart. A move that is not a built-in one might do that."""
     return bool(network.crashes) or any(
         isinstance(move, Restart) or not isinstance(move, Move) for move in network.all_moves()
     )

@@ -21,7 +21,7 @@ from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from .calls import NodeFailure
-from .table import LocalState, ReactionTable, Transition, call_key, node_paths
+from .table import LocalState, LocalStateTable, Transition, call_key, node_paths
 
 KEEPS_ORDER = "dict order of "  # with a class name, a key of the branch limits
 MAX_TEXT_LENGTH = 400
@@ -31,8 +31,11 @@ class MergedSnapshot(Snapshot):
     """The engine's value for a class node."""
 
     def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
-        self.merger, self.digest, self.variants = merger, digest, [state]
-        self.name, self.kind = state.definition.name, state.definition.kind
+        self.merger = merger
+        self.digest = digest
+        self.variants = [state]
+        self.name = state.definition.name
+        self.kind = state.definition.kind
         self.is_merged = merger.merges(self.kind)
         # By `call_key`: the call, and its results by a key that all variants must share.
         self.reactions: dict[str, tuple[HandlerCall, dict[str, Any]]] = {}
@@ -51,9 +54,10 @@ class MergedSnapshot(Snapshot):
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         if self.has_failed:
             return [(self, ())]
-        results, outcomes = self.merger.react(self, call), list[Outcome]()
-        if results[1:] and call.event not in MAY_BRANCH:
+        results = self.merger.react(self, call)
+        if len(results) > 1 and call.event not in MAY_BRANCH:
             raise order_error(call, "but must have a single result")
+        outcomes: list[Outcome] = []
         for result in results:
             if not isinstance(result, NodeFailure):
                 outcomes.append(result)
@@ -61,7 +65,7 @@ class MergedSnapshot(Snapshot):
                 outcomes.append((self.failed, ()))
             elif len(results) == 1 or call.event == "start":
                 raise result.with_traceback(None)
-            else:
+            else:  # raising now would lose the other outcomes
                 outcomes.append((self, (Raised(result),)))
         return outcomes
 
@@ -72,6 +76,7 @@ class MergedSnapshot(Snapshot):
         return tuple(self.query("actions"))
 
     def query(self, event: str) -> list[Any]:
+        """Return the items that "timers" or "actions" lists. Raises HandlerError."""
         items = self.merger.react(self, HandlerCall(self.name, event))
         if items and isinstance(items[0], NodeFailure):
             raise HandlerError(items[0].call, items[0].error)
@@ -87,7 +92,9 @@ class MergedSnapshot(Snapshot):
     @cached_property
     def text(self) -> str:
         inside = ", ".join(f"{path}={text}" for path, text in self.paths().items())
-        return f"{self.kind.__name__}({inside[:MAX_TEXT_LENGTH]}{inside[MAX_TEXT_LENGTH:] and '…'})"
+        if len(inside) > MAX_TEXT_LENGTH:
+            inside = inside[:MAX_TEXT_LENGTH] + "…"
+        return f"{self.kind.__name__}({inside})"
 
     def __repr__(self) -> str:
         return self.text
@@ -97,14 +104,17 @@ class Merger:
     """The snapshots of one build of a model. `excluded` holds the places of pruned failures."""
 
     def __init__(
-        self, table: ReactionTable, branch_limits: Container[str], excluded: Container[str]
+        self, table: LocalStateTable, branch_limits: Container[str], excluded: Container[str]
     ) -> None:
-        self.table, self.branch_limits, self.excluded = table, branch_limits, excluded
+        self.table = table
+        self.branch_limits = branch_limits
+        self.excluded = excluded
         self.by_digest: dict[str, MergedSnapshot] = {}
         self.by_state: dict[LocalState, MergedSnapshot] = {}
         self.obligations: list[Callable[[], object]] = []  # comparisons that are still to be made
 
     def merges(self, kind: type) -> bool:
+        """Return whether this build merges the states of a class that differ only in dict order."""
         return self.table.may_merge and KEEPS_ORDER + kind.__name__ not in self.branch_limits
 
     def snapshot(self, state: LocalState) -> MergedSnapshot:
@@ -131,12 +141,13 @@ class Merger:
                 partial(self.compare, state, *known) for state in snapshot.variants[1:]
             ]
         self.discharge()
-        return [*snapshot.reactions[key][1].values()]
+        _, results = snapshot.reactions[key]
+        return [*results.values()]
 
     def discharge(self) -> None:
         """Make the pending comparisons. One that raises stays pending, so it cannot be missed."""
         while self.obligations:
-            last = len(self.obligations) - 1
+            last = len(self.obligations) - 1  # by index, since the comparison may append more
             self.obligations[last]()
             del self.obligations[last]
 
@@ -156,7 +167,7 @@ class Merger:
         ]
         if any(self.hides_step(state, call, r) for r in results if isinstance(r, Transition)):
             keep_order(state.definition.kind)
-        if outcomes[1:]:
+        if len(outcomes) > 1:
             outcomes.sort(key=canonical)
         return {identity(outcome): outcome for outcome in outcomes} | dict(sorted(failures.items()))
 
@@ -169,6 +180,7 @@ class Merger:
         return any(type(send) is tuple and send[0] == call.name for send in result.sends)
 
     def compare(self, state: LocalState, call: HandlerCall, expected: dict[str, Any]) -> None:
+        """Request a rebuild without merging if a variant reacts unlike the snapshot's first."""
         if self.results(state, call).keys() != expected.keys():
             keep_order(state.definition.kind)
 

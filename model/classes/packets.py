@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from enum import Enum
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.freezing import UnsupportedState, digest, freeze
+from roamcheck.nodes.values.freezing import Form, UnsupportedState, digest, freeze
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import CHOICE_SETS
@@ -21,8 +21,10 @@ ATOMS = frozenset({str, int, bool, bytes, type(None)})
 class FrozenPacket(Packet):
     """A message in its frozen form."""
 
-    def __init__(self, form: Any, references: References) -> None:
-        self.form, self.references, self.digest = form, references, digest(form)
+    def __init__(self, form: Form, references: References) -> None:
+        self.form = form
+        self.references = references
+        self.digest = digest(form)
 
     def unpack(self) -> Any:
         return thaw(self.form, self.references)
@@ -36,7 +38,7 @@ class Packer:
 
     def __init__(self, references: References) -> None:
         self.references = references
-        self.by_form: dict[Any, Any] = {}
+        self.by_form: dict[Form, Any] = {}
 
     def pack(self, message: Any, noun: str = "message") -> Any:
         """Return an immutable message by value, and any other as a Packet. Raises ModelError."""
@@ -58,7 +60,7 @@ class Packer:
             raise ModelError(f"{noun}{error.path} is {error}: send data") from None
         return self.by_form[frozen.form]
 
-    def for_handler(self, message: Any, sets: Any = CHOICE_SETS) -> Any:
+    def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
         """Return a fresh copy of a packed message, in which set order is a choice by default."""
         if is_atomic(message):
             return message
@@ -82,7 +84,7 @@ def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     The objects at the addresses in `constants` do not qualify: `is` tells them from their copies.
     """
     kind = type(value)
-    if kind in ATOMS or isinstance(value, Enum) or (kind is float and value == value):
+    if kind in ATOMS or isinstance(value, Enum) or (kind is float and value == value):  # not NaN
         return True
     if id(value) in constants:
         return False

@@ -1,4 +1,9 @@
-"""Present live objects as snapshots, so that `run` executes the same steps as the checker."""
+"""Present live objects as snapshots, so that `run` executes the same steps as the checker.
+
+Steps treat states as immutable values, but a running node has one object, which may hold sockets
+and cannot be copied. So successive `RunningState`s share it, and each keeps a rewind point. Usually
+the newest state is the one in use, and nothing is undone. Using an older one rewinds the object.
+"""
 
 from __future__ import annotations
 
@@ -27,8 +32,8 @@ from .views import Views
 
 def live_layout(network: Network) -> LiveLayout:
     """Return the layout of a network whose class nodes are built by their own processes."""
-    classes = ClassNodes(network, False)
-    views = Views(classes.packer, False)
+    classes = ClassNodes(network, merges_dicts=False)
+    views = Views(classes.packer, shares_copies=False)
     initial = [
         {
             name: UnbuiltNode(classes.define(name, node)) if isinstance(node, Blueprint) else node
@@ -36,7 +41,8 @@ def live_layout(network: Network) -> LiveLayout:
         }
         for nodes in network.initial_nodes()
     ]
-    moves, may = pack_moves(network.moves, views), pack_moves(network.may, views)
+    moves = pack_moves(network.moves, views)
+    may = pack_moves(network.may, views)
     lowered = replace(network, nodes=initial, moves=moves, may=may)
     return LiveLayout(lowered, has_dialling=True, objects=views)
 
@@ -45,10 +51,12 @@ class UnbuiltNode(LiveSnapshot):
     """A class node before its launch. It has no state and ignores every event."""
 
     def __init__(self, definition: NodeDefinition) -> None:
-        self.definition, self.kind = definition, definition.kind
+        self.definition = definition
+        self.kind = definition.kind
         self.digest = digest(canonical((definition.name, self.kind, definition.arguments)))
 
     def launch(self, rng: RandomSource, uses_stubs: bool) -> LiveSnapshot:
+        """Run the constructor, and return the node's first state."""
         with reporting_failures(HandlerCall(self.definition.name, "__init__")):
             return RunningState(RunningNode(self.definition, uses_stubs, rng))
 
@@ -85,7 +93,9 @@ class RunningState(UnbuiltNode):
     """A state of a live object. If its step is abandoned, the previous state rewinds the object."""
 
     def __init__(self, live: RunningNode) -> None:
-        self.live, self.definition, self.kind = live, live.definition, live.definition.kind
+        self.live = live
+        self.definition = live.definition
+        self.kind = live.definition.kind
         self.rewind_point = live.rewind_point()
         self.digest = digest((self.rewind_point.form, repr(sorted(live.timers.items()))))
         live.state = self
@@ -96,7 +106,7 @@ class RunningState(UnbuiltNode):
         if live.state is not self:
             live.rewind(self.rewind_point, live.last_call)
             live.state = self
-            if live.node is not self.rewind_point.node:
+            if live.node is not self.rewind_point.node:  # the rewind had to build a new object
                 self.rewind_point = live.rewind_point()
         return live.node
 
@@ -119,15 +129,18 @@ class RunningState(UnbuiltNode):
             if not untried or (outcome is not None and not is_idle):
                 break
         if is_idle:  # the caller keeps this state, but ignored attributes may have changed
-            self.rewind_point, self.live.state = self.live.rewind_point(), self
+            self.rewind_point = self.live.rewind_point()
+            self.live.state = self
         return [] if outcome is None else [outcome]
 
     def attempt(self, call: HandlerCall, untried: list[Script]) -> Outcome | None:
         """Follow one untried script, then choose at random and add the alternatives."""
-        live, taken = self.live, list[int]()
+        live = self.live
+        taken: list[int] = []
         script = untried.pop(live.rng.randrange(len(untried)))
 
         def choose(options: Sequence[Any]) -> int:
+            """Follow the script; beyond it, draw an option and remember the others as untried."""
             if len(taken) < len(script):
                 index = script[len(taken)] % len(options)
             else:
@@ -137,7 +150,8 @@ class RunningState(UnbuiltNode):
             return index
 
         self.restore()
-        live.state, live.last_call = None, call
+        live.state = None  # if the call defers or raises, the next `restore` rewinds
+        live.last_call = call
         with reporting_failures(call):
             effects = live.handle(call, choose)
         if effects is None:

@@ -27,7 +27,8 @@ class Savepoint:
 
     def __init__(self, root: object) -> None:
         self.undo: list[Callable[[], object]] = []
-        queue, seen = [root], set[int]()
+        queue = [root]
+        seen: set[int] = set()
         for value in queue:  # the queue grows during the loop
             if not (type(value) in SCALARS or isinstance(value, SHARED) or id(value) in seen):
                 seen.add(id(value))
@@ -57,6 +58,7 @@ class Savepoint:
             yield from stored.values()
 
     def save_content(self, value: Any) -> Iterator[Any]:
+        """Like `save`, for the items of a built-in container or the state of a `Random`."""
         if isinstance(value, CONTAINERS):
             items = content_of(value)
             self.undo.append(partial(refill, value, items))
@@ -70,6 +72,7 @@ class Savepoint:
 
 
 def restore_slots(value: object, stored: dict[str, Any]) -> None:
+    """Give an object exactly the `stored` attributes, bypassing its `__setattr__`."""
     current = attributes(value)
     for name in current.keys() - stored.keys():
         object.__delattr__(value, name)

@@ -1,12 +1,16 @@
 """The exact local states of class nodes, and their memoized reactions.
 
 The table outlives the rebuilds of a model, so a handler runs once per local state and input.
+
+A state is normally restored by thawing its form. That is impossible if it holds a generator, or if
+`ignore` has left attributes out. So each state also remembers one call that led to it, and is then
+restored by repeating the calls since its nearest thawable ancestor.
 """
 
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -16,7 +20,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import FIFO
-from roamcheck.nodes.values.freezing import Frozen, UnsupportedState, digest, freeze
+from roamcheck.nodes.values.freezing import Form, Frozen, UnsupportedState, digest, freeze
 from roamcheck.nodes.values.hash_tables import CHANGED_KEY
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
@@ -24,7 +28,7 @@ from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.nodes.values.text import paths
 from roamcheck.nodes.values.thawing import thaw
 
-from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, all_choices
+from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices
 
 RUNS_PER_COLLECTION = 64
 NOT_REPEATABLE = (
@@ -47,12 +51,16 @@ class LocalState:
         self,
         definition: NodeDefinition,
         frozen: Frozen,
-        timers: tuple[Any, ...],
+        timers: Timers,
         context: str,
         derivation: Derivation | None,
     ) -> None:
-        self.definition, self.timers, self.derivation = definition, timers, derivation
-        self.form, self.has_order, self.context = frozen.form, frozen.has_order, context
+        self.definition = definition
+        self.timers = timers
+        self.derivation = derivation
+        self.form = frozen.form
+        self.context = context  # what else tells states apart; see `LocalStateTable.intern`
+        self.has_order = frozen.has_order
         self.is_thawable = frozen.is_thawable and not definition.kind.ignore
         self.has_sets = frozen.has_sets
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
@@ -68,6 +76,7 @@ class LocalState:
         state: LocalState | None = self
         while state is not None:
             if state.is_thawable:
+                # The scripts in `history` include choices of set order, which must occur again.
                 sets = CHOICE_SETS if chooses_set_order or history else {}
                 try:
                     node: Node = thaw(state.form, self.definition.references, sets)
@@ -77,7 +86,7 @@ class LocalState:
             assert state.derivation is not None
             history.append(state.derivation)
             state = state.derivation.previous
-        else:
+        else:  # no ancestor is thawable, so the history begins with __init__
             node = allocate(self.definition.kind)
         for previous, call, script in reversed(history):
             timers = () if previous is None else previous.timers
@@ -101,11 +110,13 @@ class LocalState:
 
 
 class Transition(NamedTuple):
+    """One outcome of a handler: the node's next state, and what it sent."""
+
     state: LocalState
     sends: tuple[Any, ...]
 
 
-class ReactionTable:
+class LocalStateTable:
     """Interns local states and computes their reactions.
 
     With `may_restart`, the constructor's arguments are part of a state. With `may_merge`, each
@@ -116,8 +127,9 @@ class ReactionTable:
         self, may_restart: bool, may_merge: bool, should_repeat: Callable[[], bool]
     ) -> None:
         self.should_repeat = should_repeat
-        self.may_restart, self.may_merge = may_restart, may_merge
-        self.states: dict[tuple[Any, str], LocalState] = {}
+        self.may_restart = may_restart
+        self.may_merge = may_merge
+        self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
         self.runs = 0
         self.ordered_constructors: set[str] = set()  # classes whose __init__ depends on set order
         self.sampled_call: HandlerCall | None = None  # one that iterated over a large set
@@ -125,12 +137,12 @@ class ReactionTable:
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
         call = HandlerCall(definition.name, "__init__")
-        effects, result = self.run_twice(definition, None, call, ())
+        effects, result = self.run_twice(definition, state=None, call=call, script=())
         if isinstance(result, NodeFailure):
             raise result.error
         assert result is not None
-        for script in effects.alternatives():
-            other = self.run(definition, Derivation(None, call, script), is_guarded=False)[1]
+        for script in effects.alternatives():  # a constructor's only choices are set orders
+            _, other = self.run(definition, Derivation(None, call, script), is_guarded=False)
             if result_key(other) != result_key(result):
                 self.ordered_constructors.add(definition.kind.__name__)
                 break
@@ -192,6 +204,7 @@ class ReactionTable:
         return first, result
 
     def after_run(self, effects: ScriptedCall, call: HandlerCall) -> None:
+        """Check that a guarded run changed no shared state, and note if it skipped set orders."""
         effects.definition.guards.after_call(call)
         if effects.set_orders.is_sampled:
             self.sampled_call = self.sampled_call or call
@@ -204,7 +217,7 @@ class ReactionTable:
         self.runs += 1
         if not self.runs % RUNS_PER_COLLECTION and not gc.isenabled():
             gc.collect(1)  # engines disable the collector, but live nodes have cycles
-        node = allocate(definition.kind) if state is None else state.restore(True)
+        node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
         effects = ScriptedCall(definition, node, () if state is None else state.timers, script)
         try:
             if not effects.run(call, is_guarded):
@@ -212,7 +225,7 @@ class ReactionTable:
         except NodeFailure as failure:
             return effects, failure
         sends = tuple(effects.sends)
-        if sends[1:] and not definition.observes_send_order:
+        if len(sends) > 1 and not definition.observes_send_order:
             sends = FIFO.normalize(sends, across_receivers=True)
         timers = tuple(sorted(effects.timers.items()))
         return effects, Transition(self.intern(definition, node, timers, derivation), sends)
@@ -221,16 +234,18 @@ class ReactionTable:
         self,
         definition: NodeDefinition,
         node: Node,
-        timers: tuple[Any, ...],
+        timers: Timers,
         derivation: Derivation | None,
     ) -> LocalState:
         """Return the state that a live node is in. Raises ModelError if it cannot be frozen."""
         frozen = freeze_node(definition, node, derivation and derivation.call)
+        # A restart runs __init__ again, so its arguments then affect the node's future.
         origin = canonical(definition.arguments) if self.may_restart else ""
-        key = frozen.form, repr((definition.name, timers, origin))
+        context = repr((definition.name, timers, origin))
+        key = frozen.form, context
         state = self.states.get(key)
         if state is None:
-            state = LocalState(definition, frozen, timers, key[1], derivation)
+            state = LocalState(definition, frozen, timers, context, derivation)
             if self.may_merge:
                 unordered = freeze_node(definition, node, unordered=True)
                 state.unordered_digest = digest((unordered.form, state.context))
@@ -251,12 +266,13 @@ def freeze_node(
             if str(error) == CHANGED_KEY
             else "keep it out of the node, or name the attribute in ignore"
         )
-        raise ModelError(
-            f"{f'{call}: ' if call else ''}{definition.name}{error.path} is {error}: {hint}"
-        ) from None
+        prefix = f"{call}: " if call else ""
+        raise ModelError(f"{prefix}{definition.name}{error.path} is {error}: {hint}") from None
 
 
-def node_paths(definition: NodeDefinition, form: Any, timers: Any) -> dict[str, str]:
+def node_paths(
+    definition: NodeDefinition, form: Form, timers: Iterable[tuple[str, object]]
+) -> dict[str, str]:
     """Return a node's texts by path, without its name but with its (timer, seconds) pairs."""
     texts = paths(form, definition.references)
     if texts.get("name") == repr(definition.name):
@@ -265,10 +281,12 @@ def node_paths(definition: NodeDefinition, form: Any, timers: Any) -> dict[str, 
 
 
 def call_key(call: HandlerCall) -> str:
+    """Return the key under which the reaction to a call is memoized."""
     return f"{call.event}{identity(call.arguments)}{call.connection}"
 
 
 def result_key(result: Transition | NodeFailure | None) -> object:
+    """Return what two runs must share to count as having the same result."""
     if isinstance(result, Transition):
         return result.state, identity(result.sends)
     return result and result.place

@@ -37,7 +37,8 @@ class Views(ObjectLayer):
     """Provides the copies. With `shares_copies`, calls reuse them until one changes a copy."""
 
     def __init__(self, packer: Packer, shares_copies: bool) -> None:
-        self.packer, self.shares_copies = packer, shares_copies
+        self.packer = packer
+        self.shares_copies = shares_copies
         self.lent: set[LocalState] = set()  # the copies that the current call has received
         self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
         self.copies: dict[LocalState, Any] = {}
@@ -52,7 +53,7 @@ class Views(ObjectLayer):
     def view(self, node: Any) -> Any:
         if not isinstance(node, MergedSnapshot):
             return node
-        if node.is_merged:
+        if node.is_merged:  # the caller may read anything, including the order
             keep_order(node.kind)
         return self.copy(node.variants[0])
 
@@ -76,12 +77,13 @@ class Views(ObjectLayer):
         return self.copies[state]
 
     def project(self, state: LocalState, fields: Fields) -> Projection:
+        """Restrict a state to some attributes. States that agree in them get the same key."""
         if fields is None or state.definition.kind.ignore:
             return Projection(state, state.has_order)
         stored = attributes(self.private_copy(state))
         parts = tuple((name, stored[name]) for name in fields if name in stored)
         if all(type(value) in PLAIN for _, value in parts):
-            return Projection((state.definition.kind, *map(encode_tuple, parts)), False)
+            return Projection((state.definition.kind, *map(encode_tuple, parts)), has_order=False)
         frozen = freeze_node(state.definition, parts)
         key = self.keys.setdefault((state.definition.kind, frozen.form), len(self.keys))
         return Projection(key, frozen.has_order)
@@ -115,20 +117,28 @@ class ObjectProperty:
     """A property function that accepts snapshots."""
 
     def __init__(self, views: Views, function: Callable[..., Any], call: PropertyCall) -> None:
-        self.views, self.call = views, call
+        self.views = views
+        self.call = call
         self.verified = views.verified.setdefault(id(function), set())
         self.fields = cache(partial(fields_read, function))
         self.results: dict[tuple[Hashable, ...], bool | str] = {}
 
     def __call__(self, arguments: dict[str, Any]) -> bool | str:
+        """Evaluate the property on every combination of variants that it could tell apart.
+
+        If they disagree, this requests a rebuild that keeps dict order. Otherwise the snapshots
+        repeat the evaluation whenever they gain a variant.
+        """
         if "net" in arguments:
             return self.with_network(arguments)
-        options, ordered = list[dict[Hashable, Any]](), list[MergedSnapshot]()
+        options: list[dict[Hashable, Any]] = []  # for each argument, its variants by projection
+        ordered: list[MergedSnapshot] = []  # the arguments whose dict order the property may see
         for name, node in arguments.items():
             if type(node) is not MergedSnapshot:
                 options.append({node_identity(node): node})
                 continue
-            fields, first = self.fields(name, node.kind), node.variants[0]
+            fields = self.fields(name, node.kind)
+            first = node.variants[0]
             key, has_order = self.views.projection(first, fields)
             if has_order and node.is_merged:
                 ordered.append(node)
@@ -137,7 +147,7 @@ class ObjectProperty:
                 options.append({key: first})
         results = [self.evaluate(arguments, options, keys) for keys in product(*options)]
         for node in ordered:
-            if node.variants[1:] and len({result is True for result in results}) > 1:
+            if len(node.variants) > 1 and len({result is True for result in results}) > 1:
                 keep_order(node.kind)
             node.watchers[self, *map(id, arguments.values())] = partial(self, arguments)
         return results[0]

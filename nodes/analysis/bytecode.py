@@ -20,10 +20,10 @@ def nested_code(code: CodeType) -> Iterator[CodeType]:
 
 def global_names(code: CodeType) -> Iterator[str]:
     """Yield the globals that `code` reads or writes. Avoids `dis`, which is slow on libraries."""
-    prefix = 0
+    prefix = 0  # the high bits of the next argument, from EXTENDED_ARG
     for opcode, argument in zip(code.co_code[::2], code.co_code[1::2], strict=True):
         if opcode == LOAD_GLOBAL:
-            yield code.co_names[(prefix | argument) >> 1]
+            yield code.co_names[(prefix | argument) >> 1]  # the lowest bit is a flag
         elif opcode in OTHER_GLOBAL_OPCODES:
             yield code.co_names[prefix | argument]
         prefix = (prefix | argument) << 8 if opcode == EXTENDED_ARG else 0
@@ -34,6 +34,7 @@ def imports(code: CodeType) -> Iterator[tuple[str, tuple[str, ...], int]]:
     if opmap["IMPORT_NAME"] not in code.co_code[::2]:
         return
     steps = [step for step in get_instructions(code) if step.opcode != EXTENDED_ARG]
+    # The two instructions before IMPORT_NAME load the level and the members as constants.
     for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
         if step.opname == "IMPORT_NAME":
             yield step.argval, members.argval or (), level.argval

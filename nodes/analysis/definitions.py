@@ -31,7 +31,8 @@ def reachable(root: object, enters: Scope | None = None) -> list[tuple[str, Any]
 
     `enters` selects the classes, functions and modules to look into; by default, the user's.
     """
-    queue, seen = [("", root)], {id(root)}
+    queue = [("", root)]
+    seen = {id(root)}
     for path, item in queue:  # the queue grows during the loop
         for edge, child in references(item, enters or is_user_code):
             if type(child) not in SCALARS and id(child) not in seen:
@@ -75,6 +76,7 @@ def members(item: Any) -> Iterator[tuple[object, Any]]:
 
 
 def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple[object, Any]]:
+    """Yield a function's captured variables and defaults, and its globals if it is entered."""
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # an unbound variable
             yield name, cell.cell_contents
@@ -86,6 +88,7 @@ def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple
 
 
 def global_names(code: CodeType) -> Iterator[str]:
+    """Yield the globals that `code`, or any function nested in it, reads."""
     yield from (op.argval for op in get_instructions(code) if op.opname == "LOAD_GLOBAL")
     for constant in code.co_consts:
         if isinstance(constant, CodeType):

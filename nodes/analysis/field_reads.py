@@ -44,10 +44,12 @@ def fields_behind(attributes: Iterable[str], kind: Any) -> tuple[str, ...] | Non
     """Return these attributes of class `kind`, and all that the methods among them may read."""
     if hasattr(kind, "__getattr__") or isinstance(kind.__getattribute__, FunctionType):
         return None
-    flow, fields = NodeFlow(), set[str]()
+    flow = NodeFlow()
+    fields: set[str] = set()
     flow.attributes.update(attributes)
     while pending := flow.attributes - fields:
-        fields.add(name := min(pending))  # also a method, which an instance attribute may shadow
+        name = min(pending)
+        fields.add(name)  # also a method, which an instance attribute may shadow
         member = getattr_static(kind, name, None)
         if is_computed(member):
             try:
@@ -77,4 +79,5 @@ def field_getter(fields: tuple[str, ...], kind: type) -> Callable[[Any], tuple[A
 
 
 def is_computed(member: Any) -> bool:
+    """Return whether a class member is a method or property, whose code reads other fields."""
     return type(member) in (FunctionType, property)

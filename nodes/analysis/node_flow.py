@@ -40,7 +40,9 @@ from .node_shapes import (
 )
 
 REFLECTION = {"locals", "vars", "eval", "exec", "super", "f_locals", "__self__", "__closure__"}
-MAX_DEPTH, MAX_CALLS = 16, 500  # the analysis gives up beyond these, as on any recursion
+# The analysis gives up beyond these limits, and so on any recursion.
+MAX_DEPTH = 16
+MAX_CALLS = 500
 # Instructions, by name: those that at most drop values, those that push one result or none, those
 # that test a value, and those that never continue with the next instruction.
 DISCARDS = re.compile(
@@ -69,11 +71,13 @@ class NodeFlow:
         self.net_attributes: set[str] = set()
         self.compares_nodes = False  # with `is`
         self.may_slice = False  # an unknown index was taken to select one node
-        self.depth = self.calls = 0
+        self.depth = 0
+        self.calls = 0
 
     def follow(self, function: Any, arguments: Stack, keywords: Variables) -> None:
         """Analyze a call whose result leaves the analysis."""
         require_untracked(self.call(function, arguments, keywords))
+        # Had that index been a slice, the "node" would be a list, and these its methods.
         if self.may_slice and self.attributes.intersection(dir(list)):
             raise Escapes
 
@@ -89,9 +93,11 @@ class NodeFlow:
         return self.run(code, variables, vars(builtins) | function.__globals__)
 
     def run(self, code: CodeType, variables: Variables, namespace: dict[str, Any]) -> Shape:
+        """Return the shape of a code object's result. Code that sees no node is not analyzed."""
         if not any(map(is_tracked, variables.values())):
             return None
-        self.depth, self.calls = self.depth + 1, self.calls + 1
+        self.depth += 1
+        self.calls += 1
         if self.depth > MAX_DEPTH or self.calls > MAX_CALLS:
             raise Escapes
         if REFLECTION & {*code.co_names} or code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
@@ -141,6 +147,7 @@ class NodeFlow:
         return None
 
     def subscript(self, container: Shape, index: Shape) -> Shape:
+        """Return the shape of `container[index]`."""
         require_untracked(index)
         match container, index:
             case Tracked.NODES_BY_NAME, _:
@@ -164,7 +171,10 @@ class CallAnalysis:
     def __init__(
         self, flow: NodeFlow, code: CodeType, variables: Variables, namespace: dict[str, Any]
     ) -> None:
-        self.flow, self.code, self.variables, self.namespace = flow, code, variables, namespace
+        self.flow = flow
+        self.code = code
+        self.variables = variables
+        self.namespace = namespace
         self.bytecode: Any = Bytecode(code)
         self.ops: list[Instruction] = [*self.bytecode]
         self.position = {op.offset: index for index, op in enumerate(self.ops)}
@@ -176,7 +186,8 @@ class CallAnalysis:
         stacks: dict[int, Stack] = {0: []}
         pending = {0}
         while pending:
-            pending.remove(index := min(pending))
+            index = min(pending)
+            pending.remove(index)
             for target, stack in self.successors(index, stacks[index]):
                 known = stacks.get(target, stack)
                 if len(known) != len(stack):
@@ -195,11 +206,13 @@ class CallAnalysis:
         for entry in self.bytecode.exception_entries:
             if entry.start <= op.offset < entry.end:
                 handler = self.position[entry.target]
+                # The interpreter unwinds, and pushes perhaps an offset and then the exception.
                 stack = before[: entry.depth] + [None] * (1 + entry.lasti)
                 if [(o.opname, o.arg) for o in self.ops[handler : handler + 2]] == DROPS_SECOND:
                     stack[-2] = None
                 yield handler, stack
-        for jumps in (False, True) if op.opcode in hasjrel + hasjabs else (False,):
+        may_jump = op.opcode in hasjrel + hasjabs
+        for jumps in (False, True) if may_jump else (False,):
             stack = [*before]
             self.execute(op, stack, stack_effect(op.opcode, op.arg, jump=jumps))
             if jumps or not ENDS_BLOCK.fullmatch(op.opname):
@@ -222,7 +235,7 @@ class CallAnalysis:
                 stack[-1] = None
             pop(stack, -growth)
         elif not (self.move_data(op, stack, growth) or self.use_function(op, stack, growth)):
-            require_untracked(*stack)
+            require_untracked(*stack)  # an unknown instruction may use any entry
             stack[:] = [None] * (len(stack) + growth)
 
     def move_data(self, op: Instruction, stack: Stack, growth: int) -> bool:
@@ -273,7 +286,9 @@ class CallAnalysis:
                 stack.append(function)
             case "CALL" | "CALL_KW":
                 names = self.keyword_names(op)
-                pop(stack, op.opname == "CALL_KW")
+                if op.opname == "CALL_KW":
+                    pop(stack, 1)  # the tuple of those names
+                # Below the arguments lie the callee, and either `self` or NULL.
                 operands: Stack = [s for s in pop(stack, op.argval + 2) if s is not Marker.NULL]
                 callee, *arguments = operands
                 keywords = dict(zip(names, pop(arguments, len(names)), strict=True))
@@ -290,6 +305,7 @@ class CallAnalysis:
         return True
 
     def keyword_names(self, call: Instruction) -> tuple[str, ...]:
+        """Return the names of a call's keyword arguments, which the instruction before it loads."""
         earlier = reversed(self.ops[: self.position[call.offset]])
         op = next(op for op in earlier if op.opname not in ("PRECALL", "EXTENDED_ARG"))
         has_names = op.opname == "KW_NAMES" or call.opname == "CALL_KW"
@@ -313,6 +329,7 @@ class CallAnalysis:
                     raise Escapes
 
     def constant(self, value: Any) -> Shape:
+        """Return a constant's shape. A nested function is analyzed here, where it is defined."""
         if not isinstance(value, CodeType):
             return Known(value)
         if not Nested(value).is_comprehension:  # any code may call it
@@ -320,6 +337,7 @@ class CallAnalysis:
         return Nested(value)
 
     def call_nested(self, code: CodeType, arguments: Stack, keywords: Variables) -> Shape:
+        """Return the shape of the result of a nested function, which sees this call's variables."""
         captured = {name: self.variables.setdefault(name, None) for name in code.co_freevars}
         return self.flow.run(code, captured | bind(code, arguments, keywords), self.namespace)
 
@@ -341,6 +359,7 @@ class CallAnalysis:
         raise Escapes
 
     def call_library(self, function: Any, arguments: Stack, keywords: Variables) -> Shape:
+        """Return the shape of a built-in's result, if it is known not to inspect whole nodes."""
         match arguments:
             case [Tracked.NODE] if function is type:
                 return None

@@ -46,13 +46,15 @@ def top_level(name: str) -> str:
 
 
 def is_user_path(path: str) -> bool:
+    """Return whether a file is outside the standard library and the installed packages."""
     is_installed = not {"site-packages", "dist-packages"}.isdisjoint(path.split(os.sep))
     return not is_installed and not path.startswith(STANDARD_LIBRARY)
 
 
 def origin_of(namespace: Mapping[str, Any]) -> Origin:
     """Return the origin of the module that has these globals."""
-    name, file = str(namespace.get("__name__")), namespace.get("__file__")
+    name = str(namespace.get("__name__"))
+    file = namespace.get("__file__")
     package = top_level(name)
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER

@@ -70,7 +70,8 @@ class Scan:
     """A breadth-first walk, in an order that is the same in every process."""
 
     def __init__(self, is_harmless: Callable[[str], bool], follows_code: bool = True) -> None:
-        self.is_harmless, self.follows_code = is_harmless, follows_code
+        self.is_harmless = is_harmless
+        self.follows_code = follows_code
         self.visited: dict[int, Any] = {}
         self.code: dict[int, tuple[CodeType, dict[str, Any]]] = {}  # with its globals
         self.variables: list[tuple[str, object]] = []  # globals, class attributes and defaults
@@ -82,6 +83,7 @@ class Scan:
         self.is_in_handler = False
 
     def add(self, path: str, value: object) -> None:
+        """Scan a value and all that it leads to. `path` names it in messages."""
         self.queue.append((path, value))
         self.finish()
 
@@ -95,6 +97,7 @@ class Scan:
             self.is_in_handler = False
 
     def finish(self) -> None:
+        """Visit the queued values, and those that they add, once each."""
         while self.queue:
             path, value = self.queue.popleft()
             if type(value) not in ATOMS and id(value) not in self.visited:
@@ -102,6 +105,7 @@ class Scan:
                 self.visit(path, value)
 
     def visit(self, path: str, value: Any) -> None:
+        """Watch one value if it can change, and queue its parts."""
         kind = type(value)
         if kind in (tuple, frozenset):
             members = (item for item in enumerate(value) if type(item[1]) not in ATOMS)
@@ -120,6 +124,7 @@ class Scan:
             self.visit_module(value)
 
     def visit_data(self, path: str, value: object) -> None:
+        """Watch an object that is not code, and queue its class and members."""
         kind = type(value)
         if kind not in (list, dict, set):
             if value is GLOBAL_RANDOM or not has_watchable_state(kind):
@@ -130,6 +135,7 @@ class Scan:
             self.queue.extend(watch.members())
 
     def visit_class(self, kind: type) -> None:
+        """Watch the attributes of a class under test, and queue them, its bases and metaclass."""
         # Classes built by make_dataclass or new_class claim to belong to `types`.
         if not module_origin(kind.__module__).is_checked and kind.__module__ != "types":
             return
@@ -141,12 +147,15 @@ class Scan:
         self.queue.extend(("", base) for base in (*kind.__bases__, type(kind)))
 
     def visit_function(self, function: FunctionType) -> None:
-        path, code = f"{function.__module__}.{function.__qualname__}", function.__code__
+        """Follow a function's attributes, defaults, closure and code, if it is under test."""
+        path = f"{function.__module__}.{function.__qualname__}"
+        code = function.__code__
         if not origin_of(function.__globals__).is_checked:  # such as singledispatch
             self.queue.extend((path, vars(function).get(n)) for n in ("__wrapped__", "registry"))
             return
         if origin_of(function.__globals__) is Origin.USER or vars(function):
-            self.watches.append(watch := AttributeWatch(path, function, vars))
+            watch = AttributeWatch(path, function, vars)
+            self.watches.append(watch)
             self.queue.extend(watch.members())
         for name, value in defaults(function):
             self.add_variable(f"{path}.{name}", value)
@@ -157,6 +166,7 @@ class Scan:
         self.visit_code(code, function.__globals__)
 
     def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
+        """Add the globals, attribute names and imports that some code mentions."""
         for code in nested_code(outer):
             self.code[id(code)] = code, namespace
             names = dict.fromkeys(global_names(code))
@@ -172,18 +182,21 @@ class Scan:
             self.queue.extend(("", module) for module in imported_modules(code, namespace))
 
     def visit_module(self, module: ModuleType) -> None:
+        """Add those globals of a module under test that any scanned code names as attributes."""
         if origin_of(vars(module)).is_checked:
             self.modules.append(module)
             for name in self.attributes:
                 self.add_module_attribute(module, name)
 
     def add_attribute(self, name: str) -> None:
+        """Add an attribute name. Its owner is unknown, so it is looked up in every module met."""
         if name not in self.attributes and not name.endswith("__"):
             self.attributes[name] = None
             for module in self.modules:
                 self.add_module_attribute(module, name)
 
     def add_module_attribute(self, module: ModuleType, name: str) -> None:
+        """Watch a module's global. In the user's modules, a handler may also create it."""
         if name in vars(module) or origin_of(vars(module)) is Origin.USER:
             self.add_global(vars(module), name)
 
@@ -195,6 +208,7 @@ class Scan:
                     self.add_global(namespace, name)
 
     def add_global(self, namespace: dict[str, Any], name: str) -> None:
+        """Watch one global for rebinding, and follow its value."""
         watch = self.namespaces.get(id(namespace))
         if watch is None:
             watch = self.namespaces[id(namespace)] = GlobalsWatch(namespace)
@@ -209,6 +223,7 @@ class Scan:
             self.add_variable(f"{watch.path}.{name}", value)
 
     def add_variable(self, path: str, value: object) -> None:
+        """Record a named value, and queue it unless it is data that was declared harmless."""
         if type(value) in ATOMS or value is UNSET:
             return
         self.variables.append((path, value))
@@ -217,6 +232,7 @@ class Scan:
 
 
 def has_watchable_state(kind: type) -> bool:
+    """Return False for the checker's objects, loggers and the like, and immutable values."""
     origins = [module_origin(base.__module__) for base in kind.__mro__]
     if origins[0] is Origin.CHECKER or Origin.DIAGNOSTIC in origins:
         return False
@@ -224,6 +240,7 @@ def has_watchable_state(kind: type) -> bool:
 
 
 def defaults(function: FunctionType) -> Iterator[tuple[str, object]]:
+    """Yield the name and default value of each parameter that has one."""
     positional = function.__code__.co_varnames[: function.__code__.co_argcount]
     yield from zip(reversed(positional), reversed(function.__defaults__ or ()), strict=False)
     yield from (function.__kwdefaults__ or {}).items()

@@ -15,7 +15,9 @@ from typing import Any, TypeAlias
 from .syntax_trees import Function
 
 # A taint is 0 for other values, 1 for a set, 2 for a container of sets, and so on.
-SET, MAX_TAINT, MAX_CALL_DEPTH = 1, 4, 8
+SET = 1
+MAX_TAINT = 4
+MAX_CALL_DEPTH = 8
 Taints: TypeAlias = dict[str, int]  # by variable, or by ".attribute" of any object
 
 ORDERING = {"sorted", "min", "max"}  # with a key, ties reveal the order
@@ -92,7 +94,10 @@ class Body:
     """One pass over a function, in execution order."""
 
     def __init__(self, flow: SetFlow, function: Function, taints: Taints, depth: int) -> None:
-        self.flow, self.function, self.taints, self.depth = flow, function, taints, depth
+        self.flow = flow
+        self.function = function
+        self.taints = taints
+        self.depth = depth
         self.result = self.loops = 0
 
     def visit_all(self, nodes: Iterable[ast.AST]) -> list[int]:
@@ -183,7 +188,8 @@ class Body:
         self.loops -= 1
 
     def visit_comprehension(self, node: Any, is_order_blind: bool) -> int:
-        is_set, outer = isinstance(node, ast.SetComp), dict(self.taints)
+        is_set = isinstance(node, ast.SetComp)
+        outer = dict(self.taints)
         for clause in node.generators:
             self.bind_members(clause.target, clause.iter, is_order_blind or is_set)
             self.visit_all(clause.ifs)

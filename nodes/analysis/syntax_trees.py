@@ -21,6 +21,8 @@ COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
 
 @dataclass(frozen=True, eq=False)
 class Function:
+    """A compiled function, with its globals and its syntax tree."""
+
     code: CodeType
     namespace: dict[str, Any]
     tree: Definition
@@ -48,7 +50,8 @@ def parse_functions(
     compiled: Iterable[tuple[CodeType, dict[str, Any]]],
 ) -> tuple[list[Function], list[CodeType]]:
     """Return the functions whose source is available, and the code of the others."""
-    functions, unreadable = [], []
+    functions: list[Function] = []
+    unreadable: list[CodeType] = []
     files: dict[str, dict[tuple[str, int], list[Definition]]] = {}
     for code, namespace in compiled:
         if (file := code.co_filename) not in files:
@@ -56,7 +59,8 @@ def parse_functions(
         trees = files[file].get((code.co_name, code.co_firstlineno), [])
         functions += [Function(code, namespace, tree) for tree in trees]
         is_generated = "__create_fn__" in code.co_qualname  # by dataclasses
-        if not trees and not is_generated and not (files[file] and code.co_name in COMPREHENSIONS):
+        is_part_of_another = bool(files[file]) and code.co_name in COMPREHENSIONS
+        if not (trees or is_generated or is_part_of_another):
             unreadable.append(code)
     return functions, unreadable
 
@@ -73,6 +77,7 @@ def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
     lambdas = {number for number, text in enumerate(source.split("\n"), 1) if "lambda" in text}
     queue: list[Any] = [tree]
     for node in queue:  # the queue grows during the loop
+        # Most of a tree is expressions, which can define nothing but lambdas.
         is_simple = isinstance(node, ast.expr | ast.Expr | ast.Assign | ast.AnnAssign)
         if is_simple and lambdas.isdisjoint(range(node.lineno, (node.end_lineno or 0) + 1)):
             continue

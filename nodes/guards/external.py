@@ -45,7 +45,8 @@ SUSPECT_NAMES = frozenset[str]().union(
 
 def external_name(function: Any) -> str | None:
     """Return the name of a C function if it may read a clock, draw randomness or perform I/O."""
-    name, owner = function.__name__, getattr(function, "__self__", None)
+    name = function.__name__
+    owner = getattr(function, "__self__", None)
     if isinstance(owner, ModuleType):
         module = owner.__name__.lstrip("_")
         prefix = {"posix": "os.", "nt": "os.", "io": "", "builtins": ""}.get(module, f"{module}.")
@@ -62,6 +63,7 @@ def external_name(function: Any) -> str | None:
 
 
 def is_file(stream: object) -> bool:
+    """Return whether a stream reads from the operating system, unlike one in memory."""
     if isinstance(stream, io.TextIOWrapper):
         return is_file(stream.buffer)
     if isinstance(stream, io.BufferedReader | io.BufferedRandom):
@@ -79,6 +81,7 @@ def external_call(frame: FrameType, function: Any) -> str | None:
 
 
 def is_seeding_from_system(frame: FrameType) -> bool:
+    """Return whether the frame is `Random.seed(a=None)`, which takes the system's entropy."""
     if frame.f_globals.get("__name__") != "random" or frame.f_locals.get("a") is not None:
         return False
     while frame.f_back and frame.f_globals.get("__name__") == "random":

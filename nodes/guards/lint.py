@@ -31,7 +31,8 @@ def _cached_missing_returns(key: tuple[type, object]) -> tuple[str, ...]:
 
 def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str]:
     """Yield an error for each unused method, also inherited, whose name resembles a handler's."""
-    members = {name: value for base in kind.__mro__[-2::-1] for name, value in vars(base).items()}
+    bases = reversed(kind.__mro__[:-1])  # without `object`, and so that overrides win
+    members = {name: value for base in bases for name, value in vars(base).items()}
     for name, value in members.items():
         if (
             callable(value)
@@ -39,7 +40,7 @@ def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str
             and name not in exempt
             and not name.startswith("__")
         ):
-            similar = get_close_matches(name, METHODS, 1, 0.8)
+            similar = get_close_matches(name, METHODS, n=1, cutoff=0.8)
             stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
             missing = [
                 method for method in (*similar, stem) if method in PARAMETERS.keys() - members
@@ -60,14 +61,18 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
     for name, parameters in PARAMETERS.items():
         member = getattr(kind, name, None)
         if name in stored:
-            description, is_handler = "a field", callable(getattr(node, name)) != callable(member)
+            description = "a field"
+            # Either the field holds a function, or its data hides the class's method.
+            is_handler = callable(getattr(node, name)) != callable(member)
         elif member is None or callable(member) or isinstance(member, MemberDescriptorType):
             continue
         elif getter := getattr(member, "fget", None) or getattr(member, "func", None):
             has_parameters = hasattr(getter, "__code__") and getter.__code__.co_argcount > 1
-            description, is_handler = "a property", has_parameters or looks_like_handler(node, name)
+            description = "a property"
+            is_handler = has_parameters or looks_like_handler(node, name)
         else:
-            description, is_handler = "a class attribute", False
+            description = "a class attribute"
+            is_handler = False
         if is_handler or (name == "timers" and has_timeout and not callable(member)):
             expected = ", ".join(filter(None, ("self", parameters)))
             yield (
@@ -116,12 +121,12 @@ def missing_returns(kind: type) -> Iterator[str]:
         names = [part for part in ast.walk(source) if isinstance(part, ast.Name)]
         read = {part.id for part in names if isinstance(part.ctx, ast.Load)}
         for statement in ast.walk(source):
-            if isinstance(statement, ast.Assign):
+            if isinstance(statement, ast.Assign):  # counts only if to variables that are never read
                 if any(getattr(to, "id", None) in (None, "_", *read) for to in statement.targets):
                     continue
             elif not isinstance(statement, ast.Expr):
                 continue
-            # the node, if a pair
+            # In a pair such as `replace(self, ...), sends`, the node comes first.
             first = next(iter(getattr(statement.value, "elts", [statement.value])), None)
             called = ast.unparse(first.func) if isinstance(first, ast.Call) else ""
             if called.split(".")[-1] in ("replace", kind.__name__):

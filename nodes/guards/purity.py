@@ -38,13 +38,14 @@ class Guards:
         self.kinds = [*kinds]
         self.refusal: str | None = None  # kept, because a retried step may undo its change
         self.shared = SharedState(self.kinds, harmless, references, roots)
-        self.executed: dict[int, CodeType] = {}
+        self.executed: dict[int, CodeType] = {}  # the code that has run under the hook, by address
         self.is_hooked = False
 
     def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
         """Return `function()`. Calls `refuse(reason)` if it uses a clock, randomness or I/O."""
         previous: Any = sys.getprofile()
-        was_hooked, was_collecting = self.is_hooked, gc.isenabled()
+        was_hooked = self.is_hooked
+        was_collecting = gc.isenabled()
         try:
             gc.disable()  # the finalizers of unrelated objects must not run under the hook
             self.is_hooked = True
@@ -72,6 +73,7 @@ class Guards:
             sys.setprofile(hook)
 
     def make_hook(self, refuse: Callable[[str], object]) -> Callable[[FrameType, str, Any], None]:
+        """Return a profile hook that scans code on its first call, and refuses external calls."""
         executed = self.executed
 
         def hook(frame: FrameType, event: str, function: Any) -> None:
@@ -87,7 +89,8 @@ class Guards:
 
     def enter(self, frame: FrameType) -> None:
         """Handle the first call of a function, or any call that imports or logs."""
-        code, origin = frame.f_code, origin_of(frame.f_globals)
+        code = frame.f_code
+        origin = origin_of(frame.f_globals)
         if code is IMPORT_CODE:  # an import may add to registries, once
             if (name := frame.f_locals["name"]) in sys.modules:
                 skip_frame(frame, lambda: None)
@@ -112,6 +115,7 @@ class Guards:
         self.require_unchanged(self.shared.scan.watches, "a handler or property")
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
+        """Raise ModelError, blaming `where`, if a watch shows a change now or has done before."""
         if self.refusal is None and (change := self.shared.first_change(watches)):
             self.refusal = (
                 f"{where}{others} changes state outside the node: {change}; keep it in self, or"
@@ -144,6 +148,7 @@ def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:
 
 def describe_call(frame: FrameType, name: str) -> str | None:
     """Return the refusal for an external call, or None if the checker itself has made it."""
+    # Blame the first caller outside the standard library, and name the function that it called.
     while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
         name = f"{frame.f_globals['__name__']}.{frame.f_code.co_name}" if is_public(frame) else name
         frame = frame.f_back

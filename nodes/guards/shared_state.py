@@ -1,4 +1,10 @@
-"""Detect changes to state outside the nodes: globals, class attributes, defaults and closures."""
+"""Detect changes to state outside the nodes: globals, class attributes, defaults and closures.
+
+A scan finds the objects that handlers can reach, and a `Watch` keeps a shallow copy of each. To
+compare all of them after every call would be too slow with a large library. So a fixed budget goes
+to the likeliest ones, and the rest are compared at intervals and before any verdict. The price is
+that such a change is noticed late, and not at all if it is undone in the meantime.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +32,11 @@ class SharedState:
         references: References,
         roots: Iterable[object],
     ) -> None:
-        self.harmless, self.references = tuple(harmless), references
+        self.harmless = tuple(harmless)
+        self.references = references
         self.scan = Scan(self.is_harmless)
-        self.registered = self.calls = 0
+        self.registered = 0  # how many of the scan's variables `references` knows
+        self.calls = 0
         for kind in kinds:
             self.scan.add("", kind)
         self.add_roots(roots)
@@ -39,7 +47,8 @@ class SharedState:
 
         A bare callable is a property. It may keep state of its own, so it only supplies names.
         """
-        properties, known = Scan(self.is_harmless), set(self.scan.visited)
+        properties = Scan(self.is_harmless)
+        known = set(self.scan.visited)
         for root in roots:
             (properties if callable(root) else self.scan).add("argument", root)
         passed = self.scan.visited.keys() - known
@@ -64,6 +73,7 @@ class SharedState:
             self.accept_changes(unchanged)
 
     def update(self) -> None:
+        """Give the newly scanned variables names in `references`, and schedule the watches."""
         for path, value in self.scan.variables[self.registered :]:
             if not issubclass(type(value), type | ModuleType):
                 # What a cache holds differs from one check to the next, so it gets no names.
@@ -77,16 +87,20 @@ class SharedState:
         own = tuple(f"{s.path}." for s in spaces if origin_of(s.target) is Origin.USER)
 
         def priority(watch: Watch) -> tuple[bool, bool, int]:
-            return not f"{watch.path}.".startswith(own), callable(watch.target), watch.cost()
+            """Put the user's modules before libraries, data before code, and cheap before dear."""
+            is_foreign = not f"{watch.path}.".startswith(own)
+            return is_foreign, callable(watch.target), watch.cost()
 
         self.frequent: list[Watch] = []
-        budget, deferred = COST_PER_CALL, 0
+        budget = COST_PER_CALL
+        deferred = 0
         for watch in sorted(self.scan.watches, key=priority):
             if watch.cost() <= budget and not is_boilerplate(watch):
                 budget -= watch.cost()
                 self.frequent.append(watch)
             else:
                 deferred += watch.cost()
+        # Spread over this many calls, the deferred watches add about a quarter of the budget.
         self.interval = 8 + 4 * deferred // COST_PER_CALL if deferred else 0
 
     def is_full_comparison_due(self) -> bool:
@@ -102,7 +116,7 @@ class SharedState:
                     continue
                 if not self.is_harmless(path) and not self.is_in_harmless_object(watch.target):
                     return f"{path} {change}"
-                self.scan.watches.remove(watch)
+                self.scan.watches.remove(watch)  # the whole object is harmless
                 self.schedule()
                 break
             watch.record()
@@ -121,6 +135,7 @@ class SharedState:
         return any(watch.target is target for watch in parts.watches)
 
     def harmless_objects(self) -> Iterator[object]:
+        """Yield the values that `harmless` names, including all globals of a named module."""
         yield from (value for path, value in self.scan.variables if self.is_harmless(path))
         for path in self.harmless:
             module, _, name = path.rpartition(".")
@@ -129,6 +144,7 @@ class SharedState:
             yield from (value for key, value in members.items() if not key.endswith("__"))
 
     def unchanged(self) -> list[Watch]:
+        """Return the watches that show no change at present."""
         return [w for w in self.scan.watches if w.is_untouched() or not any(w.changes())]
 
     def accept_changes(self, watches: Iterable[Watch]) -> None:

@@ -47,7 +47,7 @@ def patches(kind: type[Node], path: str, references: References) -> Iterator[Pat
         owner = resolve_name(prefix)
         function = getattr(owner, name)
         original = getattr_static(owner, name) if isinstance(owner, type) else function
-        setattr(owner, name, original)
+        setattr(owner, name, original)  # fails now if the attribute is read-only
     except (ImportError, AttributeError, TypeError, ValueError) as error:
         raise ModelError(f"{kind.__name__}.stubs: cannot replace {path!r}: {error}") from None
     replacement = dispatcher(function, kind.stubs[path])
@@ -68,7 +68,7 @@ def importers(kind: type[Node], prefix: str) -> list[str]:
 
     These are the node's own modules and, for a standard function, all third-party modules.
     """
-    names = [base.__module__ for base in kind.__mro__[:-2]]
+    names = [base.__module__ for base in kind.__mro__[:-2]]  # without Node and object
     if prefix.partition(".")[0] in sys.stdlib_module_names:
         excluded = {*sys.stdlib_module_names, "roamcheck"}
         names += [name for name in [*sys.modules] if name.partition(".")[0] not in excluded]

@@ -39,9 +39,8 @@ def node_class_errors(kind: type[Node]) -> Iterator[str]:
     for event in sorted(defined):
         parameters = ", ".join(filter(None, ("self", handlers[event])))
         try:
-            signature(HandlerCall(name, event, (None,)).bind(getattr(kind, event))).bind(
-                *parameters.split()
-            )
+            handler = HandlerCall(name, event, arguments=(None,)).bind(getattr(kind, event))
+            signature(handler).bind(*parameters.split())  # one dummy argument per parameter
         except TypeError:
             yield f"{name}.{event}: wrong signature; expected def {event}({parameters})"
 

@@ -36,6 +36,7 @@ Change: TypeAlias = tuple[str, str]  # a path, and "old → new"
 
 
 def is_same(old: Any, new: Any) -> bool:
+    """Return whether two values are one object, or equal atoms or tuples. Runs no user code."""
     if old is new or type(old) is not type(new):
         return old is new
     if type(old) is tuple:
@@ -44,6 +45,7 @@ def is_same(old: Any, new: Any) -> bool:
 
 
 def format_change(*values: object) -> str:
+    """Return "old → new" for two values, or a general phrase if they print alike."""
     old, new = ("(unset)" if value is UNSET else reprlib.repr(value) for value in values)
     return "is replaced or modified" if old == new else f"{old} → {new}"
 
@@ -58,7 +60,10 @@ class Watch:
         read: Callable[[Any], Iterable[Any]],
         show: Callable[[Any], object],
     ) -> None:
-        self.path, self.target, self.read, self.show = path, target, read, show
+        self.path = path
+        self.target = target
+        self.read = read
+        self.show = show
         self.record()
 
     def record(self) -> None:
@@ -71,10 +76,12 @@ class Watch:
         return (500 if self.read is read_opaque else 30) + len(self.recorded)
 
     def is_untouched(self) -> bool:
+        """Quickly test that all members are the recorded objects. If not, `changes` decides."""
         current = tuple(self.read(self.target))
         return len(current) == len(self.recorded) and all(map(is_, current, self.recorded))
 
     def changes(self) -> Iterator[Change]:
+        """Yield the differences from the recorded value."""
         current = tuple(self.read(self.target))
         if not is_same(self.recorded, current):
             yield self.path, format_change(self.show(self.recorded), self.show(current))
@@ -83,7 +90,7 @@ class Watch:
         """Yield the recorded members that may have state of their own, with their paths."""
         if self.read is read_opaque or ATOMS.issuperset(map(type, self.recorded)):
             return
-        half = len(self.recorded) // 2
+        half = len(self.recorded) // 2  # of a dict, the keys come first and then the values
         for index, member in enumerate(self.recorded):
             if type(member) in ATOMS:
                 continue
@@ -107,6 +114,7 @@ class AttributeWatch(Watch):
         return all(map(is_, [*attributes, *attributes.values()], self.recorded))
 
     def is_relevant(self, name: str, old: object, new: object) -> bool:
+        """Return whether a change counts. Filling a `cached_property` does not."""
         is_cached = isinstance(getattr(type(self.target), name, None), cached_property)
         return not (is_cached and old is UNSET)
 
@@ -137,7 +145,9 @@ class GlobalsWatch(AttributeWatch):
         return {name: namespace.get(name, UNSET) for name in self.names}
 
     def add(self, name: str) -> None:
-        half, value = len(self.names), self.target.get(name, UNSET)
+        """Watch one more global, without recording the others anew, which would hide a change."""
+        half = len(self.names)
+        value = self.target.get(name, UNSET)
         self.recorded = (*self.recorded[:half], name, *self.recorded[half:], value)
         self.names[name] = None
 
@@ -152,6 +162,7 @@ class GlobalsWatch(AttributeWatch):
 
 
 def read_dict(mapping: Mapping[Any, Any]) -> tuple[Any, ...]:
+    """Return all keys followed by all values, without calling a Python subclass's methods."""
     if type(mapping) is dict or type(mapping) is MappingProxyType:
         return (*mapping, *mapping.values())
     base: Any = native_base(type(mapping))
@@ -159,11 +170,13 @@ def read_dict(mapping: Mapping[Any, Any]) -> tuple[Any, ...]:
 
 
 def as_dict(flat: tuple[Any, ...]) -> dict[Any, Any]:
+    """Invert `read_dict`."""
     return dict(zip(flat, flat[len(flat) // 2 :], strict=False))
 
 
 @lru_cache(maxsize=256)
 def native_base(kind: type) -> type:
+    """Return the nearest base class that is written in C."""
     return next(base for base in kind.__mro__ if is_native(base))
 
 
@@ -175,6 +188,7 @@ def read_cell(cell: CellType) -> tuple[object]:
 
 
 def read_slots(slots: list[MemberDescriptorType], owner: object) -> dict[str, Any]:
+    """Return the values of those slots that are set, by name."""
     values = {}
     for slot in slots:
         with suppress(AttributeError):
@@ -183,11 +197,13 @@ def read_slots(slots: list[MemberDescriptorType], owner: object) -> dict[str, An
 
 
 def read_buffer(value: Any) -> tuple[int]:
+    """Return a checksum of a buffer, such as an array. Raises TypeError for other objects."""
     with memoryview(value) as view:
         return (zlib.crc32(view if view.c_contiguous else view.tobytes()),)
 
 
 def read_generator(generator: Any) -> tuple[object, ...]:
+    """Return a generator's position, and the objects that it holds."""
     frame = generator.gi_frame
     parts = [part for part in gc.get_referents(generator) if part is not frame]
     return (frame and frame.f_lasti, *parts)
@@ -203,6 +219,7 @@ def read_opaque(value: Any) -> tuple[object, ...]:
 
 
 def flatten(value: Any, depth: int) -> Iterator[object]:
+    """Yield the atoms in a value down to `depth`, opening objects by the pickle protocol."""
     if type(value) in ATOMS:
         yield value
     elif depth and type(value) in (tuple, list, dict):
@@ -235,6 +252,7 @@ def watches_for(path: str, value: Any) -> Iterator[Watch]:
 
 
 def native_watch(path: str, value: Any, base: Any) -> Watch:
+    """Return the watch for the content that a value has as an instance of the C type `base`."""
     if issubclass(base, dict | MappingProxyType):
         return Watch(path, value, read_dict, as_dict)
     if issubclass(base, list | tuple | deque | set | frozenset):

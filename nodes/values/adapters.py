@@ -72,6 +72,8 @@ def read_set(base: Any, value: Any) -> Iterable[Any]:
 
 
 def mapping_adapter(base: Any) -> Adapter:
+    """Adapt dict, defaultdict or OrderedDict. The content is (factory, key, value, ...)."""
+
     def read(value: Any) -> Iterable[Any]:
         require_current_hashes(base, value)
         factory = value.default_factory if base is defaultdict else None
@@ -100,6 +102,7 @@ def construct(base: Any, kind: type, *arguments: Any) -> Any:
 
 
 def constructor_adapter(base: type, read: Callable[[Any], Iterable[Any]]) -> Adapter:
+    """Adapt a type whose constructor takes exactly what `read` returns."""
     return Adapter(NATIVE, read, partial(construct, base))
 
 
@@ -117,6 +120,11 @@ def getstate_adapter(base: Any, *attributes: str) -> Adapter:
 
 
 def stream_adapter(base: Any) -> Adapter:
+    """Adapt BytesIO or StringIO. A closed stream has no content.
+
+    The last item of a stream's pickled state is its `__dict__`, which is frozen separately.
+    """
+
     def build(kind: type, *state: Any) -> Any:
         stream = construct(base, kind)
         if state:
@@ -129,35 +137,39 @@ def stream_adapter(base: Any) -> Adapter:
 
 
 def view_adapter(method: Callable[[Any], Any]) -> Adapter:
+    """Adapt a view of a mapping, such as `d.keys()`. Only the collector reveals the mapping."""
     return Adapter(NATIVE, gc.get_referents, lambda _, mapping: method(mapping))
 
 
-def read_lock(lock: Any) -> tuple[()]:
+def read_lock(lock: object) -> tuple[()]:
+    """Return no content, since a lock must be free between handlers."""
     if repr(lock).startswith("<locked"):
         raise UnsupportedState("a lock that is still held when the handler ends")
     return ()
 
 
-def fill_cell(cell: Any, content: Sequence[Any]) -> None:
+def fill_cell(cell: types.CellType, content: Sequence[Any]) -> None:
     if content:
         cell.cell_contents = content[0]
 
 
-def read_function(function: Any) -> Iterable[Any]:
+def read_function(function: types.FunctionType) -> Iterable[Any]:
     """Return the content of a closure, except its `FunctionCode`, which comes first."""
     names = function.__name__, function.__qualname__
     return *names, function.__defaults__, function.__kwdefaults__, function.__closure__
 
 
 def build_function(_: type, source: Any, name: str, qualname: str, *variables: Any) -> Any:
+    """Rebuild a closure from its `FunctionCode` and the result of `read_function`."""
     defaults, keywords, closure = variables
     function = types.FunctionType(source.code, source.namespace, name, defaults, closure)
-    function.__qualname__, function.__kwdefaults__ = qualname, keywords
+    function.__qualname__ = qualname
+    function.__kwdefaults__ = keywords
     return function
 
 
 def build_partial(kind: Any, *state: Any) -> Any:
-    value = partial.__new__(kind, len)
+    value = partial.__new__(kind, len)  # any callable will do; the state replaces it
     vars(partial)["__setstate__"](value, (*state, None))
     return value
 
@@ -169,7 +181,8 @@ def build_scanner(kind: Any, *options: Any) -> Any:
 
 def read_builtin_method(method: Any) -> Iterable[Any]:
     """Return the receiver, the name, and the defining class if a subclass may override it."""
-    receiver, name = method.__self__, method.__name__
+    receiver = method.__self__
+    name = method.__name__
     for owner in type(receiver).__mro__:
         member = vars(owner).get(name)
         is_native = isinstance(member, types.MethodDescriptorType | types.WrapperDescriptorType)
@@ -191,6 +204,7 @@ def buffer_offset(view: Any, whole: Any) -> int:
 
 
 def read_memoryview(view: memoryview) -> Iterable[Any]:
+    """Return the underlying object and the view's place in it, or nothing if it is released."""
     try:
         whole = view.obj
     except ValueError:  # released
@@ -199,12 +213,14 @@ def read_memoryview(view: memoryview) -> Iterable[Any]:
 
 
 def build_memoryview(_: type, *content: Any) -> memoryview:
+    """Rebuild a view from the result of `read_memoryview`."""
     if not content:
         with memoryview(b"") as released:
             return released
     whole, offset, code, shape, strides, is_readonly = content
-    view, size = memoryview(whole).cast("B"), calcsize(code)
-    if len(shape) == 1:
+    view = memoryview(whole).cast("B")
+    size = calcsize(code)
+    if len(shape) == 1:  # `cast` needs whole items, so align and trim the bytes before slicing
         view = view[offset % size :]
         view = view[: len(view) - len(view) % size].cast(code)
         view = view[offset // size :: strides[0] // size][: shape[0]]
@@ -260,11 +276,13 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
 
 
 def overrides_pickling(value: Any, base: type) -> bool:
+    """Return whether the value's class replaces one of the pickling hooks of its C base."""
     hooks = ("__reduce__", "__getstate__", "__getnewargs__", "__getnewargs_ex__")
     return any(getattr(type(value), hook, None) is not getattr(base, hook, None) for hook in hooks)
 
 
 def build_reduced(base: Any, kind: type, *content: Any) -> Any:
+    """Rebuild a value from the result of `read_reduced`, as unpickling would."""
     constructor, arguments, state, items, pairs = content
     value = construct(base, kind, *arguments) if constructor is kind else constructor(*arguments)
     if state is not None and hasattr(base, "__setstate__"):
@@ -277,7 +295,8 @@ def build_reduced(base: Any, kind: type, *content: Any) -> Any:
 
 
 def pickle_adapter(base: type, needs_trial: bool) -> Adapter:
-    read, build = partial(read_reduced, base), partial(build_reduced, base)
+    read = partial(read_reduced, base)
+    build = partial(build_reduced, base)
     return Adapter(NATIVE, read, build, needs_trial=needs_trial, is_reduced=True)
 
 

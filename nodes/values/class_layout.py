@@ -29,7 +29,7 @@ PROGRAM_TYPES: tuple[Any, ...] = (
 PYTHON_VALUE_MODULES = ("fractions", "ipaddress", "pathlib", "typing")
 NATIVE_VALUE_MODULES = ("builtins", "datetime", "decimal", "re", "types", "numpy")
 EXCEPTION_FIELDS = ("args", "__cause__", "__context__", "characters_written")
-HEAP_TYPE = 1 << 9
+HEAP_TYPE = 1 << 9  # CPython's Py_TPFLAGS_HEAPTYPE
 POINTER = calcsize("P")
 
 
@@ -49,21 +49,24 @@ class ClassLayout:
 
 @lru_cache(maxsize=4096)
 def class_layout(kind: Any) -> ClassLayout:
+    """Return the layout of a class, which depends mostly on its nearest base written in C."""
     base = kind = SUBSTITUTES.get(kind, kind)
     is_program = issubclass(kind, PROGRAM_TYPES)
     if package(kind) in PYTHON_VALUE_MODULES and is_standard(kind) and has_value_hash(kind):
-        return ClassLayout(kind, kind, pickle_adapter(kind, False), {}, is_program=is_program)
+        adapter = pickle_adapter(kind, needs_trial=False)
+        return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, is_program=is_program)
     while not is_native(base):
         base = base.__base__
     fields = exception_fields(base)
-    slots, has_dict = fields | python_slots(kind), bool(kind.__dictoffset__)
+    slots = fields | python_slots(kind)
+    has_dict = bool(kind.__dictoffset__)
     is_value = has_value_hash(base) and base is not memoryview
     is_value &= package(base) in NATIVE_VALUE_MODULES or issubclass(base, tuple)
     return ClassLayout(
-        kind,
-        base,
-        ADAPTERS.get(base) or default_adapter(base),
-        slots,
+        kind=kind,
+        base=base,
+        adapter=ADAPTERS.get(base) or default_adapter(base),
+        slots=slots,
         nullable=frozenset(fields),
         has_dict=has_dict,
         has_identity=has_dict or bool(slots) or not (is_value or base is slice),
@@ -82,11 +85,18 @@ def has_value_hash(kind: Any) -> bool:
 
 
 def default_adapter(base: type) -> Adapter:
+    """Return the adapter of a C type that is not in ADAPTERS.
+
+    If its instances are no larger than plain objects, it has no hidden state. Otherwise the pickle
+    protocol is the only way to read that state.
+    """
     if issubclass(base, BaseException):
         is_plain = package(base) == "builtins" or storage(base) <= storage(BaseException)
     else:
         is_plain = storage(base) <= storage(object) and not base.__itemsize__
-    return PLAIN if is_plain else pickle_adapter(base, package(base) not in ("datetime", "decimal"))
+    if is_plain:
+        return PLAIN
+    return pickle_adapter(base, needs_trial=package(base) not in ("datetime", "decimal"))
 
 
 def storage(kind: type) -> int:
@@ -100,12 +110,13 @@ def is_native(kind: Any) -> bool:
     """Return whether a class may add state that is neither in `__dict__` nor in `__slots__`."""
     if not kind.__flags__ & HEAP_TYPE or kind in ADAPTERS:
         return True
-    if getattr(vars(kind).get("__new__"), "__self__", None) is kind:
+    if getattr(vars(kind).get("__new__"), "__self__", None) is kind:  # its __new__ is written in C
         return True
     return "__slots__" not in vars(kind) and storage(kind) > storage(kind.__base__)
 
 
 def python_slots(kind: type) -> dict[str, Any]:
+    """Return the descriptors of all `__slots__` of a class and its bases, by names like ".x"."""
     slots: dict[str, Any] = {}
     for owner in reversed(kind.__mro__):
         if "__slots__" in vars(owner):

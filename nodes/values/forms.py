@@ -31,10 +31,20 @@ Record: TypeAlias = tuple[Any, ...]
 Term: TypeAlias = Any
 
 ATOMS = frozenset({NoneType, str, int, bytes})
-BOOL, FLOAT, TUPLE, LINK, REFERENCE, ENUM = "bool", "float", "()", "@", "ref", "enum"
-# The styles of records. The content of a SEQUENCE starts with its maximum length, and that of a
-# MAPPING with its default factory, after which keys and values alternate.
-OBJECT, SEQUENCE, MAPPING, SET, NATIVE, OPAQUE = "object", "seq", "map", "set", "native", "opaque"
+# The tags of terms.
+BOOL = "bool"
+FLOAT = "float"
+TUPLE = "()"
+LINK = "@"
+REFERENCE = "ref"
+ENUM = "enum"
+# The styles of records.
+OBJECT = "object"  # only attributes
+SEQUENCE = "seq"  # the content is the maximum length, then the items
+MAPPING = "map"  # the content is the default factory, then keys and values in turn
+SET = "set"
+NATIVE = "native"  # another type written in C
+OPAQUE = "opaque"  # can be compared but not rebuilt, such as a generator
 RECORD_LENGTH = 5
 OWN_DICT = ".__dict__"
 DOUBLE = Struct(">d")
@@ -67,7 +77,7 @@ def subterms(terms: Iterable[Term]) -> Iterator[Term]:
             if term[0] == TUPLE:
                 queue += term[1]
             elif len(term) == RECORD_LENGTH:
-                queue += term[2] + term[4]
+                queue += term[2] + term[4]  # the content and the attribute values
 
 
 def links(term: Term) -> list[int]:

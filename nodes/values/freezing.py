@@ -16,6 +16,8 @@ __all__ = ["SUBSTITUTES", "Form", "Frozen", "UnsupportedState", "digest", "freez
 
 
 class Frozen(NamedTuple):
+    """A form, with what its traversal found out about the value."""
+
     form: Form
     is_thawable: bool
     has_order: bool  # another exact form may have the same unordered form
@@ -38,15 +40,16 @@ def freeze(
     `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
     of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
     """
-    options = FreezeOptions(unordered, ignore, copies_containers)
+    options = FreezeOptions(unordered=unordered, ignore=ignore, copies_containers=copies_containers)
     freezer, form = run_freezer(value, references, options)
     if freezer.unreadable and not lenient:
         record, reason = freezer.unreadable[0]
         raise UnsupportedState(reason, path_to(record, form, references))
     is_thawable = freezer.is_thawable
     if is_thawable and freezer.needs_trial and not lenient:
-        try:
-            is_thawable = run_freezer(thaw(form, references), references, options)[1] == form
+        try:  # pickling may lose state, so require a copy to have the same form
+            _, form_of_copy = run_freezer(thaw(form, references), references, options)
+            is_thawable = form_of_copy == form
         except UnsupportedState:
             is_thawable = False
     return Frozen(form, is_thawable, freezer.has_order, freezer.has_sets, freezer.holds_node)

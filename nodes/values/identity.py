@@ -64,7 +64,7 @@ def identity(value: Any) -> str:
     global _recent_bytes
     kind = type(value)
     if kind in PLAIN:
-        return hex(value) if kind is int else repr(value)
+        return hex(value) if kind is int else repr(value)  # repr() refuses huge integers
     known = _recent.get(id(value))
     if known is not None:
         return known[0]
@@ -76,7 +76,7 @@ def identity(value: Any) -> str:
         _recent_bytes += len(text) + ENTRY_BYTES
         if _recent_bytes > CACHE_BYTES:
             clear_cache()
-        _recent[id(value)] = text, value
+        _recent[id(value)] = text, value  # keeps the value alive, so its address is not reused
     return text
 
 
@@ -207,13 +207,12 @@ def _layout(kind: type) -> tuple[list[str], list[str]]:
 def _reference(value: Any) -> str:
     """Encode an object by its address."""
     if id(value) not in _references:
-        name, origin = f"{type(value).__qualname__} object", ""
+        name = f"{type(value).__qualname__} object"
+        origin = ""
         if isinstance(value, type | FunctionType):
             line = value.__code__.co_firstlineno if isinstance(value, FunctionType) else ""
-            name, origin = (
-                SERIALIZATION_TAGS.get(value, value.__qualname__),
-                f"{value.__module__}{line}",
-            )
+            name = SERIALIZATION_TAGS.get(value, value.__qualname__)
+            origin = f"{value.__module__}{line}"
         elif isinstance(value, ModuleType):
             name = value.__name__
         # The origin comes first so that namesakes sort in the same order in every process.
@@ -261,6 +260,7 @@ def encode_tuple(items: tuple[Any, ...]) -> str:
 
 
 def _frozenset(value: frozenset[Any]) -> str:
+    """Encode a set with its members sorted, so that the text is free of hash values."""
     return f"{SET}({','.join(sorted(map(identity, frozenset.__iter__(value))))})"
 
 
@@ -310,6 +310,7 @@ def _encoder(kind: Any) -> Encoder:
             return _reference
         encode = _instance_encoder(kind)
         return lambda value: encode(value) + _reference(value)
+    # An opaque class may compare by state that is not in its attributes, as Decimal does.
     bases = [base for base in kind.__mro__[:-1] if "__eq__" in vars(base)]
     is_opaque = any(is_standard(base) and base.__module__ != "collections.abc" for base in bases)
     is_opaque |= not (kind.__dictoffset__ or hasattr(kind, "__slots__"))
@@ -327,7 +328,9 @@ def _reduced(value: Any) -> str:
         return _reference(value)
     if isinstance(parts, str):
         return repr(parts)
-    return _sequence((*parts[1:3], *(tuple(items or ()) for items in parts[3:5])))
+    arguments_and_state = parts[1:3]
+    list_and_dict_items = [tuple(items or ()) for items in parts[3:5]]
+    return _sequence((*arguments_and_state, *list_and_dict_items))
 
 
 @cache
@@ -341,6 +344,8 @@ def _instance_encoder(kind: Any) -> Encoder:
         parts = [f"{name}={identity(part)}" for name, part in sorted(attributes(value).items())]
         return f"{tag}[{content(value)};{','.join(parts)}]"
 
+    # Only two kinds of instance cannot change: an immutable built-in without room for attributes,
+    # and a frozen dataclass. Any other is marked MUTABLE, and may be part of a cycle.
     if base is not None and base.__hash__ and base is not MappingProxyType:
         if not kind.__dictoffset__ and not _layout(kind)[0]:
             return lambda value: f"{tag}[{content(value)}]"
@@ -353,10 +358,14 @@ def _instance_encoder(kind: Any) -> Encoder:
 
 def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
     """Return a fast encoder for instances that hold exactly their fields."""
-    tag, names = _reference(kind), [field.name for field in fields(kind)]
-    read, is_single = attrgetter(*names) if names else lambda _: (), len(names) == 1
-    declared, has_dict = {*names, *_layout(kind)[1]}, bool(kind.__dictoffset__)
-    if has_dict and not _layout(kind)[0] and kind.__eq__ is not object.__eq__:
+    tag = _reference(kind)
+    names = [field.name for field in fields(kind)]
+    read = attrgetter(*names) if names else lambda _: ()
+    is_single = len(names) == 1  # then attrgetter returns the value itself, not a tuple
+    slots, derived = _layout(kind)
+    declared = {*names, *derived}
+    has_dict = bool(kind.__dictoffset__)
+    if has_dict and not slots and kind.__eq__ is not object.__eq__:
         _dict_records.add(kind)
 
     def encode(value: Any) -> str:
@@ -368,7 +377,7 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
             return fallback(value)
         return tag + encode_tuple((parts,) if is_single else parts)
 
-    return encode if declared.issuperset(_layout(kind)[0]) else fallback
+    return encode if declared.issuperset(slots) else fallback
 
 
 def _acyclic(encode: Encoder, value: Any) -> str:

@@ -31,7 +31,8 @@ from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, Unsupp
 from .identity import SCALARS, canonical, is_standard
 
 DEFINITIONS = (type, FunctionType, _lru_cache_wrapper)
-LOGGER, MODULE = "logger ", "module "
+LOGGER = "logger "  # the prefix of a logger's name
+MODULE = "module "
 MAX_NAME = 200  # characters; the path to a part of a constant can be arbitrarily long
 
 
@@ -53,12 +54,12 @@ class References:
         self.classes: dict[type, tuple[ClassLayout, str]] = {}
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
-        self._uses: Counter[str] = Counter()
-        self._codes: dict[tuple[int, int], FunctionCode] = {}
+        self._uses: Counter[str] = Counter()  # how many namesakes each name has had
+        self._codes: dict[tuple[int, int], FunctionCode] = {}  # by the addresses of its two parts
         self._aliases: dict[str, str] = {}  # by the name of a module of the user
         self._namespaces: dict[int, dict[str, Any]] = {}  # the globals of the user's functions
-        self._indexed: set[str] = set()
-        self._sentinel_modules: set[str] = set()
+        self._indexed: set[str] = set()  # the modules that `_index` has walked
+        self._sentinel_modules: set[str] = set()  # those that `add_sentinels` has searched
         for root in roots:
             self._add_root(root)
 
@@ -93,7 +94,8 @@ class References:
     def add_sentinels(self) -> None:
         """Hold by reference the `object()` sentinels of the standard modules imported so far."""
         if len(sys.modules) != len(self._sentinel_modules):
-            previous, self._sentinel_modules = self._sentinel_modules, set(sys.modules)
+            previous = self._sentinel_modules
+            self._sentinel_modules = set(sys.modules)
             for module in sorted(self._sentinel_modules - previous):
                 self._add_importable(bare_sentinels(module))
 
@@ -118,7 +120,8 @@ class References:
 
     def code_of(self, function: FunctionType) -> FunctionCode:
         """Return the named code of a closure."""
-        code, namespace = function.__code__, function.__globals__
+        code = function.__code__
+        namespace = function.__globals__
         if (key := (id(code), id(namespace))) not in self._codes:
             self._index(str(namespace.get("__name__")))
         if key not in self._codes:
@@ -142,11 +145,13 @@ class References:
         return self.objects[name]
 
     def _add_importable(self, constants: Iterable[tuple[str, object]]) -> None:
+        """Hold by reference constants whose names any process can look up."""
         for name, instance in constants:
             self.objects[name] = instance
             self.constants.setdefault(id(instance), (REFERENCE, name))
 
     def _add_root(self, root: object) -> None:
+        """Name the sentinels, modules, definitions and code that `root` leads to."""
         walk = reachable(root)
         for path, item in walk:
             if type(item) is object:  # a sentinel, which perhaps only moves and properties name
@@ -155,6 +160,7 @@ class References:
         items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
         for item in items:
             is_own = is_user_code(item)
+            # A class that was created dynamically claims to belong to one of these modules.
             if is_own and module_name(item) not in ("types", "abc", "None"):
                 self._aliases.setdefault(module_name(item), f"<model {len(self._aliases)}>")
             if isinstance(item, ModuleType):
@@ -167,6 +173,7 @@ class References:
                 self._add_code("", item.__code__, item.__globals__)
 
     def _enum_term(self, member: Enum) -> Term:
+        """Return a member's term: by name, or by value for flags. None if neither identifies it."""
         kind = type(member)
         is_named = not isinstance(member, Flag) and kind.__members__.get(member._name_) is member
         if is_named:
@@ -174,6 +181,11 @@ class References:
         return (ENUM, self.term(kind)[1], member._value_) if type(member._value_) is int else None
 
     def _definition_term(self, item: Any) -> Term:
+        """Name a class or function that no root led to. Return None if it is data: a closure.
+
+        The name is the importable one if that leads back to the item, then one from a walk of its
+        module, and as a last resort a local name.
+        """
         module, qualname = origin(item)
         name = qualname if module in self._aliases else f"{module}:{qualname}"
         if self._find(name) is item and self.objects.get(name, item) is item:
@@ -211,6 +223,7 @@ class References:
         return names
 
     def _define(self, name: str, item: object) -> Term:
+        """Return the term of a part of the program, naming it if it is new."""
         if id(item) not in self.terms:
             if ":" in name and (owner := self._find(name)) is not None:
                 self.objects.setdefault(name, owner)  # the importable namesake has no number
@@ -274,7 +287,8 @@ def hidden_type(module: str, name: str) -> type | None:
 def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
     """Return the parts of a constant, in an order that does not depend on the hash seed."""
     parts: list[tuple[str, Any]] = []
-    style, read = layout.adapter.style, layout.adapter.read
+    style = layout.adapter.style
+    read = layout.adapter.read
     with suppress(Exception):  # a constant need not be readable
         content = [*read(value)] if read and style != OPAQUE else []
         if style == MAPPING:
@@ -284,7 +298,8 @@ def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
             keys = content[1::2] if style == MAPPING else content
             parts += [(f"{{{key_label(k)}}}", k) for k in keys if type(k) not in SCALARS]
         else:
-            parts += [(f"[{n}]", part) for n, part in enumerate(content[style == SEQUENCE :])]
+            items = content[1:] if style == SEQUENCE else content  # without the maximum length
+            parts += [(f"[{n}]", part) for n, part in enumerate(items)]
     if layout.has_dict:
         with suppress(AttributeError):
             parts += [(f".{k}", v) for k, v in object.__getattribute__(value, "__dict__").items()]
@@ -295,6 +310,7 @@ def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
 
 
 def key_label(key: object) -> str:
+    """Return a text for a dict key or set member that is the same in every process."""
     if isinstance(key, Enum):
         return f"{type(key).__name__}.{key._name_}"
     return repr(key) if type(key) in SCALARS else f"#{digest(canonical(key))[:8]}"
@@ -302,7 +318,8 @@ def key_label(key: object) -> str:
 
 def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:
     """Yield a standard class's well-known instances, such as `dataclasses.MISSING`."""
-    kind, module = layout.kind, str(layout.kind.__module__)
+    kind = layout.kind
+    module = str(kind.__module__)
     is_special = (layout.has_identity and module != "builtins") or kind.__name__ == "timezone"
     if is_special and not layout.is_program and is_unscanned(kind):
         for name, item in sorted(getattr(sys.modules.get(module), "__dict__", {}).items()):
@@ -311,6 +328,7 @@ def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:
 
 
 def is_unscanned(kind: type) -> bool:
+    """Return whether a class belongs to a module whose globals `reachability.Scan` skips."""
     is_general = module_origin(kind.__module__) is Origin.STANDARD
     return is_general or is_standard(kind) or is_roamcheck(kind)
 

@@ -84,10 +84,12 @@ class SetView(frozenset[Any]):
     __slots__ = ()
 
     def __iter__(self) -> Iterator[Any]:
-        schedule, members = SCHEDULE.get(), [*frozenset.__iter__(self)]
+        schedule = SCHEDULE.get()
+        members = [*frozenset.__iter__(self)]
         if schedule is None or len(members) < 2:
             return iter(members)
-        kinds, key = {*map(type, members)}, identity(self)
+        kinds = {*map(type, members)}
+        key = identity(self)
         members.sort(key=None if kinds in ({int}, {str}) else identity)
         usage = usage_in(sys._getframe(1))
         if usage is Usage.AGGREGATE and all(map(is_totally_ordered, members)):
@@ -188,7 +190,8 @@ def try_orders(
         results += [probe.run(call) for probe in probes]
         if all(probe.only_broadcasts for probe in probes) and is_broadcast(results):
             return Orders(results, True)
-    schedule, size = first.successor(), max(first.widths, default=0)
+    schedule = first.successor()
+    size = max(first.widths, default=0)
     for _ in range(max(MAX_ORDERS, size)):
         if schedule is None:
             return Orders(results, True)

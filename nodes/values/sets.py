@@ -23,7 +23,10 @@ class SetOrders:
     def __init__(
         self, effects: Effects, pick: Callable[[int], int], unguarded: Callable[..., Any]
     ) -> None:
-        self.effects, self.pick, self.unguarded = effects, pick, unguarded
+        self.effects = effects
+        self.pick = pick
+        self.unguarded = unguarded
+        # By the addresses of a set and its members: the set, the order so far, and the rest.
         self.orders: dict[tuple[int, ...], tuple[Any, list[Any], list[Any]]] = {}
         self.is_sampled = False  # whether some orders of a large set were left out
 
@@ -35,13 +38,14 @@ class SetOrders:
             return iter(members)
         key = id(source), *map(id, members)
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
-            is_large = len(members) > MAX_PERMUTED
-            self.orders[key] = (
-                (source, self.rotated(members), []) if is_large else (source, [], members)
-            )
+            if len(members) > MAX_PERMUTED:
+                self.orders[key] = source, self.rotated(members), []
+            else:
+                self.orders[key] = source, [], members
         return self.in_chosen_order(*self.orders[key])
 
     def rotated(self, members: list[Any]) -> list[Any]:
+        """Choose one of the rotations of `members`, or their reverse."""
         self.is_sampled = True
         start = self.pick(len(members) + 1)
         return members[::-1] if start == len(members) else members[start:] + members[:start]
@@ -71,6 +75,7 @@ def choice_set(base: Any) -> type:
     """Return a subclass of set or frozenset that iterates as the current call chooses."""
 
     def members_of(self: Any, caller: FrameType | None) -> Any:
+        """Iterate in the order that the running handler chooses; outside one, natively."""
         orders = getattr(CURRENT.get(), "set_orders", None)
         if orders is None or len(self) < 2:
             return base.__iter__(self)
@@ -83,6 +88,8 @@ def choice_set(base: Any) -> type:
         return base.pop(self)  # raises KeyError
 
     def derived(method: Callable[..., Any]) -> Callable[..., Any]:
+        """Wrap a method such as `union`, so that its result is a choice set too."""
+
         def derive(*operands: Any) -> Any:
             result = method(*operands)
             return result if result is NotImplemented else kind(result)

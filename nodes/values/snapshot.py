@@ -23,6 +23,7 @@ class Digested:
     digest: str
 
     def __init_subclass__(cls) -> None:
+        """Make `identity` encode the subclass by its digest too."""
         encoders[cls] = lambda value: f"#{value.digest}"
 
     def __eq__(self, other: object) -> bool:

@@ -64,7 +64,8 @@ def paths(form: Form, references: References) -> dict[str, str]:
 def path_to(record: Record, form: Form, references: References) -> str:
     """Return the shortest path to a record of `form`, such as `.x['z']`."""
     printer = FormPrinter(form, references)
-    return next((path for path, term in printer.walk(True) if printer.follow(term) is record), "")
+    parts = printer.walk(is_exhaustive=True)
+    return next((path for path, term in parts if printer.follow(term) is record), "")
 
 
 def is_link(term: Term) -> bool:
@@ -76,6 +77,7 @@ def is_record(term: Term) -> bool:
 
 
 def short_name(name: str) -> str:
+    """Return a reference's name without its module and enclosing functions."""
     return printable(QUALIFIER.sub("", name))
 
 
@@ -84,18 +86,26 @@ def printable(text: str) -> str:
 
 
 class FormPrinter:
+    """Formats the terms of one form; `forms.py` describes their structure."""
+
     def __init__(self, form: Form, references: References) -> None:
-        self.form, self.references = form, references
+        self.form = form
+        self.references = references
         self.homes: dict[int, str] = {}  # by record number: the path under which it is listed
-        self.ancestors: list[Record] = []
-        self.remaining = MAX_OBJECTS
+        self.ancestors: list[Record] = []  # those being formatted, to detect cycles
+        self.remaining = MAX_OBJECTS  # before the rest of the current text is elided
 
     def follow(self, term: Term) -> Term:
+        """Return the record to which a link refers, or any other term as it is."""
         return self.form[term[1] + 1] if is_link(term) else term
 
     def walk(self, is_exhaustive: bool = False) -> Iterator[tuple[str, Term]]:
-        """Yield each part once, with its path, in breadth-first order."""
-        queue, seen = deque([("", self.form[0], 0)]), set()
+        """Yield each part once, with its path, in breadth-first order.
+
+        Only an exhaustive walk enters the values that are printed as one text.
+        """
+        queue = deque([("", self.form[0], 0)])
+        seen = set()
         while queue:
             path, term, depth = queue.popleft()
             if is_link(term):
@@ -109,6 +119,7 @@ class FormPrinter:
                 queue += [(path, part, depth + 1) for part in record[2] if type(part) is tuple]
 
     def leaves(self, path: str, term: Term, depth: int) -> Iterator[tuple[str, str]]:
+        """Yield the (path, text) lines of a term. An alias gets one line that names its home."""
         record = self.follow(term)
         if is_link(term) and self.homes.get(term[1], path) != path:
             yield path, self.format(term)
@@ -127,16 +138,17 @@ class FormPrinter:
         term = self.follow(term)
         if type(term) is not tuple:
             return False
-        if term[0] in (TUPLE, SEQUENCE):
+        if term[0] in (TUPLE, SEQUENCE):  # only if it holds an object that is expanded
             parts = map(self.follow, subterms(term[1] if term[0] == TUPLE else term[2]))
             return any(part[0] in (OBJECT, OPAQUE) and self.is_expanded(part) for part in parts)
-        if term[0] == OBJECT:
+        if term[0] == OBJECT:  # if it has attributes, and is mutable or the root
             layout = class_layout(self.references.resolve(term[1]))
             is_value = layout.is_frozen or issubclass(layout.kind, BaseException)
             return bool(term[3]) and (not is_value or term is self.follow(self.form[0]))
-        return term[0] in (MAPPING, OPAQUE) and bool(term[2][1:] or term[3])
+        return term[0] in (MAPPING, OPAQUE) and bool(term[2][1:] or term[3])  # unless it is empty
 
     def children(self, term: Term) -> list[tuple[str, Term]]:
+        """Return a term's items and attributes, each with a label such as "[0]" or ".x"."""
         term = self.follow(term)
         if not is_record(term):
             items = term[1] if type(term) is tuple and term[0] == TUPLE else ()
@@ -159,10 +171,12 @@ class FormPrinter:
         return {name: stored[name] for name in declared if name in stored} | stored
 
     def format(self, term: Term) -> str:
+        """Return a term as one line, with a fresh budget of objects."""
         self.remaining = MAX_OBJECTS
         return self.text(term)
 
     def text(self, term: Term) -> str:
+        """Return a term as one line, within the current budget of objects."""
         if type(term) is not tuple:
             is_huge = type(term) is int and term.bit_length() > MAX_DECIMAL_BITS
             return hex(term) if is_huge else repr(term)
@@ -192,6 +206,7 @@ class FormPrinter:
         return format_form(run_freezer(value, self.references, options)[1], self.references)
 
     def nested_text(self, term: Term) -> str:
+        """Format a tuple or record, or elide it if it is cyclic, too deep or over the budget."""
         self.remaining -= 1
         is_cycle = any(term is ancestor for ancestor in self.ancestors)
         if is_cycle or self.remaining < 0 or len(self.ancestors) >= MAX_DEPTH:
@@ -210,8 +225,9 @@ class FormPrinter:
         kind = self.references.resolve(name)
         if style == OPAQUE:
             has_position = content and type(content[0]) is int
-            return f"<{short_name(name)}{f' at instruction {content[0]}' if has_position else ''}>"
-        if kind is FunctionType:
+            position = f" at instruction {content[0]}" if has_position else ""
+            return f"<{short_name(name)}{position}>"
+        if kind is FunctionType:  # the content is (code, name, qualified name, ..., closure)
             variables = ", ".join(map(self.text, content[-1][1])) if content[-1] else ""
             return f"<function {short_name(content[2])}{variables and ' with '}{variables}>"
         if kind is CellType and content:
@@ -229,23 +245,26 @@ class FormPrinter:
         return None
 
     def record_text(self, record: Record) -> str:
+        """Format a record as a literal such as `[1, 2]`, or as a call such as `Vote(term=1)`."""
         style, name, content, _, _ = record
-        kind, fields = self.references.resolve(name), self.fields(record)
+        kind = self.references.resolve(name)
+        fields = self.fields(record)
         if issubclass(kind, BaseException):
             fields.pop("__suppress_context__", None)
             arguments = fields.pop("args", (TUPLE, ()))
             content = arguments[1] if arguments[0] == TUPLE else (arguments,)
         if class_layout(kind).adapter.is_reduced and content[1:] and content[1][0] == TUPLE:
-            content = (
-                *content[1][1],
-                *(part for part in content[2:] if part not in (None, (TUPLE, ()))),
-            )
-        items = [*map(self.text, content[style in (SEQUENCE, MAPPING) :])]
+            # Show the constructor's arguments, and whichever other pickled parts are not empty.
+            others = [part for part in content[2:] if part not in (None, (TUPLE, ()))]
+            content = (*content[1][1], *others)
+        if style in (SEQUENCE, MAPPING):
+            content = content[1:]  # without the maximum length or default factory
+        items = [*map(self.text, content)]
         if style == MAPPING:
             items = [f"{key}: {item}" for key, item in zip(items[::2], items[1::2], strict=True)]
         if kind in BRACKETS and (items or kind is not set):
             return BRACKETS[kind].format(", ".join(items))
-        if style == SEQUENCE and len(getattr(kind, "_fields", ())) == len(items):
+        if style == SEQUENCE and len(getattr(kind, "_fields", ())) == len(items):  # a NamedTuple
             items = [f"{kind._fields[index]}={item}" for index, item in enumerate(items)]
         elif items and style in (SEQUENCE, MAPPING, SET):
             items = [BRACKETS[list if style == SEQUENCE else set].format(", ".join(items))]

@@ -1,8 +1,20 @@
 """Rebuilds an object graph from its form, without calling constructors written in Python.
 
-Mutable objects are first created empty, which allows cycles, and then filled. That suffices for
-most forms. Hashing an object, or passing it to a C constructor, needs it complete: such records
-are postponed to a second pass, in depth-first postorder.
+The problem is order. A graph may have cycles, so its parts cannot always be made before their
+owners. But a dict or set hashes its keys, and a C constructor reads its arguments, so those must be
+complete beforehand. `pickle` fails on such graphs, for example on a cycle through a hashed key.
+
+1. Every object that can be filled in later (an instance, list, dict or set) is created empty. It
+   now has an address, so anything may refer to it. The others, such as frozensets, are UNBUILT.
+2. The first pass completes the records from last to first. They are numbered breadth-first, so
+   this usually meets parts before their owners. It never hashes a linked object, and never recurses
+   into another record. Where it would have to, it leaves a *gap* and postpones the record.
+3. The second pass completes the postponed records again, in depth-first postorder, and builds
+   UNBUILT objects on demand. Filling is repeatable, so this overwrites the gaps.
+4. In a cycle, a key may still have been incomplete when it was inserted. `rehash` refills such
+   tables until each finds all its keys.
+
+Most forms have no gaps, and so cost one linear pass without any ordering.
 """
 
 from __future__ import annotations
@@ -34,7 +46,8 @@ from .forms import (
 from .hash_tables import has_current_hashes
 from .references import References
 
-UNBUILT, BUILDING = object(), object()
+UNBUILT = object()  # stands for an object that needs its content in order to be created
+BUILDING = object()  # its content is being thawed; to meet it now is a cycle that cannot be built
 HashTable = tuple[Any, ClassLayout, list[Any]]  # a dict or set, with its intended content
 
 
@@ -55,14 +68,18 @@ def thaw(
 
 
 class Thawer:
+    """The rebuilding of one form. The module's docstring describes the passes."""
+
     def __init__(self, form: Form, references: References, sets: Mapping[type, type]) -> None:
-        self.root, self.records = form[0], form[1:]
-        self.references, self.sets = references, sets
+        self.root = form[0]
+        self.records = form[1:]
+        self.references = references
+        self.sets = sets
         self.is_first_pass = True
         self.gaps = 0  # how often the first pass has left something out
         self.tables: list[HashTable] = []  # filled in the second pass
         self.layouts = [*map(self.layout, self.records)]
-        self.objects = [
+        self.objects = [  # by record number; an adapter without `build` starts from an empty object
             UNBUILT
             if layout.adapter.build
             else layout.base.__new__(sets.get(layout.kind, layout.kind))
@@ -70,11 +87,12 @@ class Thawer:
         ]
 
     def run(self) -> Any:
+        """Return the root object, after both passes."""
         postponed = set()
         for number in reversed(range(len(self.records))):
-            gaps = self.gaps
+            gaps_before = self.gaps
             self.complete(number)
-            if self.gaps != gaps:
+            if self.gaps != gaps_before:
                 postponed.add(number)
         self.is_first_pass = False
         if postponed:
@@ -87,6 +105,7 @@ class Thawer:
         return root
 
     def layout(self, record: Record) -> ClassLayout:
+        """Return the layout of a record's class. Raises UnsupportedState for an opaque record."""
         kind = self.references.resolve(record[1])
         if record[0] == OPAQUE:
             raise UnsupportedState(f"a {kind.__name__}, which cannot be rebuilt")
@@ -94,17 +113,25 @@ class Thawer:
 
     def postorder(self, starts: list[int]) -> Iterator[int]:
         """Yield the records that `starts` lead to, each after its parts unless in a cycle."""
-        stack, seen = [(-1, iter(starts))], set()
+        # An explicit stack, since a linked list may be longer than the recursion limit. Its bottom
+        # entry, -1, is not a record: it is the common parent of `starts`, and is yielded last.
+        stack = [(-1, iter(starts))]
+        seen = set()
         while stack:
-            child = next((number for number in stack[-1][1] if number not in seen), None)
+            parent, children = stack[-1]
+            child = next((number for number in children if number not in seen), None)
             if child is None:
-                yield stack.pop()[0]
+                stack.pop()
+                yield parent
             else:
                 seen.add(child)
                 stack.append((child, iter(links(self.records[child]))))
 
     def complete(self, number: int) -> None:
-        record, layout, objects = self.records[number], self.layouts[number], self.objects
+        """Create a record's object if that is necessary and possible, then fill it."""
+        record = self.records[number]
+        layout = self.layouts[number]
+        objects = self.objects
         if objects[number] is UNBUILT:
             objects[number] = BUILDING
             objects[number] = self.build(record, layout)
@@ -112,10 +139,12 @@ class Thawer:
             self.fill(objects[number], record, layout)
 
     def values(self, terms: Iterable[Term]) -> list[Any]:
+        """Return the values of terms. An atom, which is any term but a tuple, is its own value."""
         value = self.value
         return [value(term) if type(term) is tuple else term for term in terms]
 
     def value(self, term: Term) -> Any:
+        """Return the value of a tagged term. In the first pass it may be, or contain, UNBUILT."""
         tag = term[0]
         if tag == LINK:
             value = self.objects[term[1]]
@@ -131,7 +160,7 @@ class Thawer:
             return kind._member_map_[term[2]] if type(term[2]) is str else kind(term[2])
         if tag == FLOAT:
             return DOUBLE.unpack(term[1])[0]
-        layout = self.layout(term)
+        layout = self.layout(term)  # an inline record: an object without identity
         if (value := self.build(term, layout)) is not UNBUILT:
             self.fill(value, term, layout)
         return value
@@ -149,32 +178,40 @@ class Thawer:
 
     def must_wait(self, terms: tuple[Term, ...]) -> bool:
         """Return whether the terms may refer to incomplete objects, and count a gap if so."""
+        # Atoms are not tuples, so the second test spares most containers the search for links.
         if self.is_first_pass and tuple in map(type, terms) and links((TUPLE, terms)):
             self.gaps += 1
             return True
         return False
 
     def build(self, record: Record, layout: ClassLayout) -> Any:
-        kind, gaps = self.sets.get(layout.kind, layout.kind), self.gaps
+        """Create a record's object without its attributes, or return UNBUILT if it must wait."""
+        style, _, terms, _, _ = record
+        kind = self.sets.get(layout.kind, layout.kind)
         if layout.adapter.build is None:
             return layout.base.__new__(kind)
-        if layout.base not in (tuple, MethodType) and self.must_wait(record[2]):
+        # Tuples and bound methods only store their parts, which may therefore still be empty.
+        if layout.base not in (tuple, MethodType) and self.must_wait(terms):
             return UNBUILT
-        content = self.values(record[2])
-        if self.gaps != gaps:
+        gaps_before = self.gaps
+        content = self.values(terms)
+        if self.gaps != gaps_before:
             return UNBUILT
         value = layout.adapter.build(kind, *content)
-        if record[0] == SET and not self.is_first_pass:
+        if style == SET and not self.is_first_pass:
             self.tables.append((value, layout, content))
         return value
 
     def fill(self, value: Any, record: Record, layout: ClassLayout) -> None:
+        """Set an object's attributes, and put the content into a mutable container."""
         style, _, content, names, terms = record
         if names:
-            gaps, parts = self.gaps, self.values(terms)
+            gaps_before = self.gaps
+            parts = self.values(terms)
             if not layout.slots and OWN_DICT not in names:
                 object.__getattribute__(value, "__dict__").update(zip(names, parts, strict=True))
-            elif self.gaps == gaps or not layout.nullable:  # exceptions check their fields' types
+            elif self.gaps == gaps_before or not layout.nullable:
+                # Only exceptions have nullable slots. They check types, so would refuse UNBUILT.
                 set_attributes(value, layout, zip(names, parts, strict=True))
         if not content or (fill := layout.adapter.fill) is None:
             return
@@ -185,11 +222,12 @@ class Thawer:
             self.tables.append((value, layout, items))
             with suppress(Exception):  # a key in a cycle may have no hash yet; `rehash` retries
                 fill(value, items)
-        elif not self.must_wait(content if style == SET else content[1::2]):
+        elif not self.must_wait(content if style == SET else content[1::2]):  # only keys are hashed
             fill(value, self.values(content))
 
 
 def set_attributes(value: Any, layout: ClassLayout, parts: Iterable[tuple[str, Any]]) -> None:
+    """Store each part in its slot or in `__dict__`, bypassing the class's `__setattr__`."""
     for name, part in parts:
         if name in layout.slots:
             layout.slots[name].__set__(value, part)
@@ -215,5 +253,6 @@ def rehash(tables: list[HashTable]) -> None:
 
 
 def is_intact(table: Any, layout: ClassLayout, content: list[Any]) -> bool:
+    """Return whether a dict or set has all its intended keys, each under its present hash."""
     size = len(content) if layout.adapter.style == SET else len(content) // 2
     return layout.base.__len__(table) == size and has_current_hashes(layout.base, table)

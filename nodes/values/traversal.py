@@ -1,4 +1,13 @@
-"""The traversal that builds a form, numbering objects in breadth-first order."""
+"""The traversal that builds a form, numbering objects in breadth-first order.
+
+Two graphs that differ only in their addresses must get the same form. So an object with an identity
+is numbered when it is first met, and every reference to it becomes a link to that number. A value
+without identity, such as a tuple or a date, is written inline.
+
+Sets are the difficulty, because their own order depends on hashes and addresses. Their members are
+sorted by their forms, each computed by a nested traversal. Sets of objects are visited last: by
+then, a member to which something else refers has a number, which tells it from an equal member.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +40,8 @@ from .forms import (
 )
 from .references import References
 
-TRUE, FALSE = (BOOL, 1), (BOOL, 0)
+TRUE = (BOOL, 1)  # tagged, because True == 1
+FALSE = (BOOL, 0)
 MAX_DEPTH = 16  # of nested terms; a deeper value gets a record of its own
 MAX_COPIES = 10_000  # of frozen objects in an unordered form, since they may form a cycle
 MAX_KEY_NESTING = 2  # a sort key has only the size of the sets of objects below this depth
@@ -40,6 +50,8 @@ CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes
 
 @dataclass(slots=True)
 class FreezeOptions:
+    """What a traversal sorts, omits and copies. `freeze` describes the first three."""
+
     unordered: bool = False
     ignore: Collection[str] = ()
     copies_containers: bool = False
@@ -65,19 +77,27 @@ class Freezer:
     def __init__(
         self, references: References, options: FreezeOptions, outer: tuple[Freezer, ...] = ()
     ) -> None:
-        self.references, self.options, self.outer = references, options, outer
+        self.references = references
+        self.options = options
+        self.outer = outer
         self.links: dict[int, Term] = {}  # by address
         self.objects: list[tuple[Any, ClassLayout, str]] = []  # by record number
-        self.postponed: deque[int] = deque()
-        self.instance_dicts: list[int] = []
-        self.unreadable: list[tuple[Record, str]] = []
-        self.depth = self.copies = 0
+        self.postponed: deque[int] = deque()  # the numbers of containers whose keys need sorting
+        self.instance_dicts: list[int] = []  # the address of each object's `__dict__`
+        self.unreadable: list[tuple[Record, str]] = []  # with the reason
+        self.depth = 0
+        self.copies = 0
+        self.needs_trial = False  # see `Adapter`
+        # What the traversal has found; see `Frozen`.
         self.is_thawable = True
-        self.needs_trial = self.has_order = self.has_sets = self.holds_node = False
+        self.has_order = False
+        self.has_sets = False
+        self.holds_node = False
 
     def run(self, value: object) -> Form:
         """Return the form. Sets of objects come last, so that aliases tell equal members apart."""
-        form, objects = [*self.terms([value])], self.objects
+        form = [*self.terms([value])]  # the root comes first, so record n is at index n + 1
+        objects = self.objects  # grows as the records meet new objects
         while True:
             while (number := len(form) - 1) < len(objects):
                 value, layout, name = objects[number]
@@ -92,6 +112,7 @@ class Freezer:
             form[number + 1] = self.record(*objects[number])
 
     def shared_dicts(self) -> set[int]:
+        """Return the addresses of the instance dicts to which more than their owner refers."""
         addresses = set(self.instance_dicts)
         shared = (self.links.keys() & addresses) | (self.references.constants.keys() & addresses)
         if len(addresses) < len(self.instance_dicts):
@@ -110,8 +131,9 @@ class Freezer:
         if kind is tuple:
             return self.tuple_term(value)
         if kind is float:
-            return FLOAT, DOUBLE.pack(value)
-        address, references = id(value), self.references
+            return FLOAT, DOUBLE.pack(value)  # as bits, because 0.0 == -0.0 and NaN != NaN
+        address = id(value)
+        references = self.references
         if known := references.terms.get(address) or self.links.get(address):
             return known
         layout, name = references.classes.get(kind) or references.describe(kind)
@@ -133,7 +155,7 @@ class Freezer:
             or (self.options.copies_frozen and layout.is_frozen)
         ):
             return references.constants[address]
-        for freezer in self.outer:
+        for freezer in self.outer:  # in a sort key, an object that has a number is not entered
             if address in freezer.links:
                 return len(freezer.outer), freezer.links[address]
         link = self.links[address] = LINK, len(self.objects)
@@ -141,6 +163,7 @@ class Freezer:
         return link
 
     def tuple_term(self, value: tuple[Any, ...]) -> Term:
+        """Return the term of a plain tuple. One that holds only atoms is reused without a copy."""
         if ATOMS.issuperset(map(type, value)):
             return TUPLE, value
         if self.depth >= MAX_DEPTH:
@@ -152,7 +175,7 @@ class Freezer:
 
     def inline(self, value: Any, layout: ClassLayout, name: str) -> Term:
         """Return the term of an object whose identity does not count."""
-        if layout.kind is tuple and type(value) is not tuple:
+        if layout.kind is tuple and type(value) is not tuple:  # one of the SUBSTITUTES
             return self.tuple_term(tuple(value))
         if self.depth >= MAX_DEPTH or self.sorts_objects(value, layout):
             self.objects.append((value, layout, name))
@@ -163,6 +186,7 @@ class Freezer:
         return record
 
     def record(self, value: Any, layout: ClassLayout, name: str) -> Record:
+        """Return the record of an object: its built-in content and its attributes, as terms."""
         adapter = layout.adapter
         content: tuple[Term, ...] = ()
         try:
@@ -183,6 +207,7 @@ class Freezer:
         return adapter.style, name, content, names, self.terms(values)
 
     def unreadable_record(self, kind: type, name: str, error: Exception) -> Record:
+        """Return a placeholder for an object whose state cannot be read, and note the reason."""
         reason = f"a {kind.__module__}.{kind.__name__}, whose state cannot be read"
         record = OPAQUE, name, (), (), ()
         self.unreadable.append((record, str(error) if type(error) is UnsupportedState else reason))
@@ -190,14 +215,16 @@ class Freezer:
         return record
 
     def content(self, value: Any, layout: ClassLayout, parts: Any) -> tuple[Term, ...]:
+        """Return the terms of the parts that an adapter has read, sorted if order is no state."""
         style = layout.adapter.style
         if style == SET:
             self.has_sets = True
             members = parts
             parts = [members[n] for n in self.order(members)] if members[1:] else members
-            if len(parts) < len(members):
+            if len(parts) < len(members):  # nested beyond MAX_KEY_NESTING
                 return (len(members),)
         elif style == MAPPING:
+            # The parts are the default factory, then keys and values: three for a single entry.
             if len(parts) > 3 and is_plain_mapping(layout):
                 self.has_order = True
                 if self.options.unordered:
@@ -237,7 +264,8 @@ class Freezer:
 
     def attribute_names(self, attributes: dict[str, Any]) -> tuple[tuple[str, ...], bool]:
         """Return the names to store, and whether they are all the names in their own order."""
-        names, options = tuple(attributes), self.options
+        names = tuple(attributes)
+        options = self.options
         if options.ignore:
             names = tuple([name for name in names if name.lstrip(".") not in options.ignore])
             self.is_thawable &= len(names) == len(attributes)
@@ -299,6 +327,7 @@ def is_plain_mapping(layout: ClassLayout) -> bool:
 
 @lru_cache(maxsize=4096)
 def are_names(keys: tuple[Any, ...]) -> bool:
+    """Return whether the keys of a `__dict__` are strings that cannot be mistaken for slots."""
     return all(isinstance(key, str) and not key.startswith(".") for key in keys)
 
 

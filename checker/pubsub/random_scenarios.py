@@ -23,15 +23,15 @@ class GenerationLimits:
     budget: int = 1  # per kind of free move
 
 
-def draw_scenario(choose: Choose, bounds: GenerationLimits, protocol: str) -> Scenario:
+def draw_scenario(choose: Choose, limits: GenerationLimits, protocol: str) -> Scenario:
     """Build a scenario from calls to `choose`. Smaller choices give smaller scenarios."""
-    brokers = 2 + choose(bounds.brokers - 1)
+    brokers = 2 + choose(limits.brokers - 1)
     parents = [choose(k) for k in range(1, brokers)]
-    homes = [choose(brokers) for _ in range(1 + choose(bounds.subscribers))]
+    homes = [choose(brokers) for _ in range(1 + choose(limits.subscribers))]
     supported = [name for name, move in REQUIRED_MOVES.items() if move in PROTOCOLS[protocol].moves]
     free: dict[str, JSON] = {
         "publish": choose(2),
-        **{name: choose(bounds.budget + 1) for name in supported},
+        **{name: choose(limits.budget + 1) for name in supported},
     }
     if not any(free.values()):
         free["publish"] = 1

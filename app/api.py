@@ -80,7 +80,16 @@ def search(
 
     reject_keywords("search", [*unknown])
     folder = None if database is None else Path(database)
-    options = SamplingOptions(strategy, targets, examples, steps, seed, seconds, folder, compare)
+    options = SamplingOptions(
+        strategy=strategy,
+        targets=targets,
+        examples=examples,
+        max_steps=steps,
+        seed=seed,
+        seconds=seconds,
+        database=folder,
+        compare=compare,
+    )
     return search_system(load_selected(target, properties), options, progress)
 
 
@@ -103,7 +112,12 @@ def simulate(
 
     reject_keywords("simulate", [*unknown])
     result = simulate_system(
-        load_selected(target, properties), runs, seed, timing or Timing(), keep_runs, progress
+        load_selected(target, properties),
+        runs=runs,
+        seed=seed,
+        timing=timing or Timing(),
+        keep_runs=keep_runs,
+        progress=progress,
     )
     if result.unused_option is not None:
         raise UsageError(result.unused_option)
@@ -142,11 +156,23 @@ def sweep(
 
     from .sweeping import as_seeds, make_plan, sweep_to_frame
 
-    limits = JobLimits(max_states, strategy, as_seeds(seeds), examples, steps)
-    plan = make_plan(
-        target, {} if params is None else params, world, property_names(properties), limits
+    limits = JobLimits(
+        max_states=max_states,
+        strategy=strategy,
+        seeds=as_seeds(seeds),
+        examples=examples,
+        max_steps=steps,
     )
-    return sweep_to_frame(plan, spark, out, resume, progress or (lambda _: None))
+    plan = make_plan(
+        target,
+        params={} if params is None else params,
+        world=world,
+        properties=property_names(properties),
+        limits=limits,
+    )
+    return sweep_to_frame(
+        plan, spark=spark, out=out, resume=resume, on_progress=progress or (lambda _: None)
+    )
 
 
 def validate(
@@ -185,7 +211,12 @@ def property_names(properties: PropertyName | Sequence[PropertyName]) -> list[st
 
 
 def reject_keywords(function: str, names: Sequence[str]) -> None:
-    for name in names:
+    """Raise UsageError for the first of the unknown keywords `names`, if there is one."""
+    if not names:
+        return
+    name = names[0]
+    if name in loader.LOAD_OPTIONS:
         hint = f"write {function}(load(target, {name}=...))"
-        hint = hint if name in loader.LOAD_OPTIONS else f"see help(roamcheck.{function})"
-        raise UsageError(f"{function}() takes no {name}; {hint}")
+    else:
+        hint = f"see help(roamcheck.{function})"
+    raise UsageError(f"{function}() takes no {name}; {hint}")

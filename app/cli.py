@@ -100,11 +100,8 @@ def main() -> None:
     except click.exceptions.NoArgsIsHelpError as error:
         exit_with(ExitCode.USAGE, f"error: missing command; see {command_path(error)} --help")
     except click.ClickException as error:
-        exit_with(
-            ExitCode.USAGE,
-            f"error: {' '.join(error.format_message().split()).rstrip('.')}; see"
-            f" {command_path(error)} --help",
-        )
+        reason = " ".join(error.format_message().split()).rstrip(".")
+        exit_with(ExitCode.USAGE, f"error: {reason}; see {command_path(error)} --help")
     except (click.Abort, KeyboardInterrupt):
         exit_with(ExitCode.INTERRUPTED, "interrupted")
     except OutputError as error:
@@ -143,11 +140,12 @@ class LazyGroup(click.Group):
         """Reject empty arguments: an empty folder name would mean the working directory."""
         for previous, argument in pairwise(["", *args]):
             if not argument or re.fullmatch(r"--[\w-]+=", argument):
-                where = (
-                    f"after {previous}"
-                    if previous and not argument
-                    else argument or "the first one"
-                )
+                if argument:
+                    where = argument
+                elif previous:
+                    where = f"after {previous}"
+                else:
+                    where = "the first one"
                 raise click.UsageError(f"empty argument ({where}): check for an unset variable")
         return super().parse_args(context, args)
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from math import isnan, nan
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -26,7 +28,9 @@ def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     verdicts = summary.get("parameters", summary["verdicts"])
     rates = summary["rates"]
     figures = {"verdicts": lambda: plot_verdicts(verdicts)}
-    return write_figures(folder, figures | ({"rates": lambda: plot_rates(rates)} if rates else {}))
+    if rates:
+        figures["rates"] = lambda: plot_rates(rates)
+    return write_figures(folder, figures)
 
 
 def group_label(row: Row) -> str:
@@ -44,7 +48,7 @@ def plot_text(text: str) -> str:
 
 def natural_order(text: str) -> list[tuple[int, str]]:
     """Return a sort key that puts n=2 before n=10."""
-    return [(len(part) * part.isdigit(), part) for part in re.split(r"(\d+)", text)]
+    return [(len(part) if part.isdigit() else 0, part) for part in re.split(r"(\d+)", text)]
 
 
 def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> list[Path]:
@@ -85,18 +89,14 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     groups = sorted({*map(group_label, verdicts)}, key=natural_order)
     columns = groups[:MAX_COLUMNS]
     rows = list(dict.fromkeys(row["property"] for row in verdicts))
-    violated = dict[Any, int]()
-    applicable = dict[Any, int]()
+    violated = Counter[tuple[str, str]]()
+    applicable = Counter[tuple[str, str]]()
     for row in verdicts:
         key = row["property"], group_label(row)
-        violated[key] = violated.get(key, 0) + row["violated"]
-        jobs = row.get("combinations", row["jobs"])
-        applicable[key] = applicable.get(key, 0) + jobs - row["not_applicable"]
+        violated[key] += row["violated"]
+        applicable[key] += row.get("combinations", row["jobs"]) - row["not_applicable"]
     table = [
-        [
-            violated[row, c] / applicable[row, c] if applicable.get((row, c)) else float("nan")
-            for c in columns
-        ]
+        [violated[row, c] / applicable[row, c] if applicable[row, c] else nan for c in columns]
         for row in rows
     ]
     figure = Figure(figsize=(2 + 0.42 * max(len(columns), 4), 1.2 + 0.28 * max(len(rows), 4)))
@@ -111,7 +111,7 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     axes.set_yticks(range(len(rows)), [*map(plot_text, rows)])
     for y, fractions in enumerate(table):
         for x, fraction in enumerate(fractions):
-            if fraction == fraction:  # NaN where no job applies
+            if not isnan(fraction):  # NaN where no job applies
                 axes.text(
                     x,
                     y,
@@ -129,9 +129,8 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
     """Return a plot of the non-zero violation rates with their 95% confidence intervals."""
     from matplotlib.figure import Figure
 
-    shown = sorted((row for row in rates if row["violated"]), key=lambda row: -row["rate"])[
-        :MAX_RATE_BARS
-    ]
+    violated = [row for row in rates if row["violated"]]
+    shown = sorted(violated, key=lambda row: -row["rate"])[:MAX_RATE_BARS]
     figure = Figure(figsize=(6, 1 + 0.18 * max(len(shown), 4)))
     axes = figure.add_subplot()
     positions = range(len(shown))

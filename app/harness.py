@@ -164,6 +164,7 @@ class FrozenSubject:
         return query(NodeState(self.node, frozenset())) if self.has_handler(name) else ()
 
     def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
+        """Run a handler and return the chosen alternative's sends, or None if it defers."""
         if call.event == "restart" and method_of(self.node, "restart") is None:
             self.node = self.initial
             return ()
@@ -185,6 +186,7 @@ def next_choice(call: HandlerCall, remaining: deque[Any], options: Sequence[Any]
 
 
 def unpack_send(send: Any) -> Any:
+    """Return a send with its frozen message turned back into an ordinary object."""
     if isinstance(send, Note):
         return replace(send, word=unpack(send.word))
     return (send[0], unpack(send[1])) if isinstance(send, tuple) else send

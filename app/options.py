@@ -245,16 +245,35 @@ SPARK_OPTIONS = (
 )
 
 
+def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
+    """Return a decorator that adds the given groups of click options, in order."""
+
+    def add(command: Callable[..., Any]) -> Callable[..., Any]:
+        for option in reversed([option for group in groups for option in group]):
+            command = option(command)
+        return command
+
+    return add
+
+
+config_options = add_options(CONFIG_OPTIONS)
+trace_options = add_options(TRACE_OPTIONS)
+spark_options = add_options(SPARK_OPTIONS)
+
+
 class ByteSize(click.ParamType[int]):
     """A number of bytes, written with the suffix K, M, G or T."""
 
     name = "size"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+    def convert(
+        self, value: object, param: click.Parameter | None, ctx: click.Context | None
+    ) -> int:
         match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([KMGT])(?:i?B)?", str(value), re.IGNORECASE)
         if match is None:
             self.fail(f"expected a size such as 4G or 800M, got {value!r}", param, ctx)
-        return int(float(match[1]) * 1024 ** ("KMGT".index(match[2].upper()) + 1))
+        exponent = "KMGT".index(match[2].upper()) + 1
+        return int(float(match[1]) * 1024**exponent)
 
 
 class Seconds(click.ParamType[Span]):
@@ -341,8 +360,8 @@ def warn_unused(names: Iterable[str], when: str) -> None:
 
 def reject_options(names: Iterable[str], why: str) -> None:
     """Refuse options that do not apply, and that could misreport a verdict if ignored."""
-    for flag in given_options(names):
-        raise UsageError(f"{flag} {why}")
+    if flags := given_options(names):
+        raise UsageError(f"{flags[0]} {why}")
 
 
 def require_z3(feature: str) -> None:
@@ -382,27 +401,6 @@ def world_option(*extra_choices: str) -> Callable[..., Any]:
         help="Network assumptions. real: each end of a link detects a disconnect separately; ideal:"
         " both at once (default: the model's, else real).",
     )
-
-
-def config_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options that select the protocol, readings, assumptions and properties."""
-    for option in reversed(CONFIG_OPTIONS):
-        command = option(command)
-    return command
-
-
-def trace_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add `--traces`, `--tell` and `--mutant`."""
-    for option in reversed(TRACE_OPTIONS):
-        command = option(command)
-    return command
-
-
-def spark_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options of `--engine spark`."""
-    for option in reversed(SPARK_OPTIONS):
-        command = option(command)
-    return command
 
 
 def load_options(options: Mapping[str, Any], params: Sequence[str] = ()) -> dict[str, Any]:

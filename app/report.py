@@ -47,11 +47,6 @@ def warn(text: str) -> None:
     print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
 
 
-def as_json(value: object) -> str:
-    """Return `value` as one line of JSON."""
-    return encode_line(value)
-
-
 def redirect_model_output() -> AbstractContextManager[object]:
     """Send the model's `print` output to standard error, so that it cannot corrupt the results."""
     return redirect_stdout(sys.stderr)
@@ -82,9 +77,9 @@ class JsonLines:
     def add(self, record: object) -> None:
         """Append `record` as one line."""
         if self.target == "-":
-            say(as_json(record), flush=True)
+            say(encode_line(record), flush=True)
         elif self.target is not None:
-            self.lines.append(as_json(record))
+            self.lines.append(encode_line(record))
 
     def close(self) -> None:
         """Write the buffered lines to the file. Raises FileError."""
@@ -249,16 +244,15 @@ def property_table(
     columns: Sequence[str], rows: Sequence[Sequence[str]], paths: Sequence[Path | None]
 ) -> None:
     """Print a row for each property, and below it the path of its trace, if any."""
-    is_coloured = (sys.stdout.isatty() or os.environ.get("FORCE_COLOR")) and not os.environ.get(
-        "NO_COLOR"
-    )
+    supports_colour = sys.stdout.isatty() or os.environ.get("FORCE_COLOR")
+    is_coloured = supports_colour and not os.environ.get("NO_COLOR")
 
     def style(cell: str) -> str:
         colour = COLOURS.get(cell.rstrip("0123456789 "))
         return click.style(cell, fg=colour) if colour and is_coloured else cell
 
     notes = {index: str(path) for index, path in enumerate(paths) if path is not None}
-    for line in format_table(columns, rows, width(), notes, style):
+    for line in format_table(columns, rows, width(), notes=notes, style=style):
         print(line)  # the cells are escaped already, and the colours must stay
 
 
@@ -277,10 +271,11 @@ def print_search_stats(stats: Stats) -> None:
             + format_largest(stats.growth.evaluations)
         )
         states = stats.states
+        # In a large search, a slot with a new value for every ten states defeats the memo tables.
         grows = [name for name, n in stats.growth.values.items() if 10 * n > states > 1_000]
-        for name in grows[:1]:
+        if grows:
             prose(
-                f"{name} takes so many values that the steps that read it cannot be memoized,"
+                f"{grows[0]} takes so many values that the steps that read it cannot be memoized,"
                 " which slows the search"
             )
 
@@ -289,9 +284,8 @@ def format_largest(counts: Mapping[str, int], limit: int = 8) -> str:
     """Return the `limit` largest non-zero counts as text."""
     ordered = sorted(counts.items(), key=lambda item: -item[1])
     omitted = len([number for _, number in ordered[limit:] if number])
-    return (", ".join(f"{name} {number:,}" for name, number in ordered[:limit] if number)) + (
-        f" and {omitted} more" if omitted else ""
-    )
+    text = ", ".join(f"{name} {number:,}" for name, number in ordered[:limit] if number)
+    return f"{text} and {omitted} more" if omitted else text
 
 
 def table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:

@@ -113,7 +113,9 @@ class SimulationResult:
         """
         seen = self[name]
         runs = max(1, self.runs)
-        return wilson(seen.runs, runs)[0], wilson(seen.runs + seen.undecided, runs)[1]
+        low, _ = wilson(seen.runs, runs)
+        _, high = wilson(seen.runs + seen.undecided, runs)
+        return low, high
 
     @cached_property
     def traces(self) -> dict[str, Trace]:
@@ -123,11 +125,12 @@ class SimulationResult:
         graph = LazyGraph(self.model)
         with self.system.imports():
             for name, seen in self.properties.items():
-                if seen.path is not None and seen.path.loop is not None:
-                    traces[name] = self.trace_of(seen.path, name)
-                elif seen.path is not None:
-                    path = shrink(graph, indices.get(name, EXCEPTION), seen.path)
-                    traces[name] = self.trace_of(path, name)
+                path = seen.path
+                if path is None:
+                    continue
+                if path.loop is None:  # a lasso is kept as it was found
+                    path = shrink(graph, indices.get(name, EXCEPTION), path)
+                traces[name] = self.trace_of(path, name)
         return traces
 
     def all_traces(self) -> Iterator[Trace]:
@@ -221,10 +224,13 @@ def simulate_system(
 
     def simulate_model(model: Model, layout: NodeLayout) -> SimulationResult:
         properties = {
-            p.name: Occurrences(p.kind is PropertyKind.REACHABILITY) for p in model.properties
+            p.name: Occurrences(is_goal=p.kind is PropertyKind.REACHABILITY)
+            for p in model.properties
         }
         delays = timing.within(latency_range(layout))
-        result = SimulationResult(builder.system, model, seed, delays, properties)
+        result = SimulationResult(
+            builder.system, model, seed=seed, timing=delays, properties=properties
+        )
         graph = LazyGraph(model)
         table = EventTable(model, layout)
 
@@ -240,7 +246,8 @@ def simulate_system(
         with suppress(KeyboardInterrupt), defer_interrupts():
             for number in range(1, runs + 1):
                 clocks = Scheduler(table, delays, f"{seed} {number}")
-                execution = add_run(result, graph, agenda, clocks, clocks.rng.choice(starts))
+                initial = clocks.rng.choice(starts)
+                execution = add_run(result, graph, agenda, clocks, initial)
                 if keep_runs:
                     result.executions.append(execution)
                 if progress is not None:

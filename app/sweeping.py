@@ -42,6 +42,7 @@ SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
 
 
 def as_seeds(seeds: int | Iterable[int]) -> range | tuple[int, ...]:
+    """Return the seeds that a collection lists, or the first `seeds` if it is a number."""
     if isinstance(seeds, range):
         return seeds
     if isinstance(seeds, Iterable):
@@ -63,7 +64,9 @@ def make_plan(
     if any(isinstance(item, System) or loader.takes_params(item) for item in targets):
         if len(targets) > 1:
             raise UsageError("a Python or loaded model must be the only target of a sweep")
-        return plan_network(targets[0], expand_values(params), limits, worlds, properties)
+        return plan_network(
+            targets[0], expand_values(params), limits=limits, worlds=worlds, properties=properties
+        )
     axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **scenario_axes(params))
     sources = (source for item in targets for source in scenario_sources(item))
     asked = {**asdict(axes), **asdict(limits), "seeds": [*limits.seeds]}
@@ -71,6 +74,7 @@ def make_plan(
 
 
 def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
+    """Return the fields of `Axes` that `params` sets. Raises UsageError for an unknown value."""
     axes: dict[str, Any] = {}
     for name, values in params.items():
         require_choice("a parameter of a scenario", name, (*SCENARIO_AXES, "radio"))

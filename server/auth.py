@@ -64,8 +64,8 @@ class Handshake:
         wire.on_lines = self.on_lines
         wire.on_close = lambda _: self.finish()
         wire.max_line_bytes = MAX_HANDSHAKE_BYTES
-        self.own = secrets.token_hex(16)
-        self.other = ""  # the nonce and the challenge
+        self.own = secrets.token_hex(16)  # a dialler's nonce, or an acceptor's challenge
+        self.other = ""  # the peer's token, once received
         self.error: OSError | None = ConnectionError("the peer did not complete the handshake")
         self.finished = asyncio.Event()
         self.timer = asyncio.get_running_loop().call_later(
@@ -86,6 +86,7 @@ class Handshake:
         self.wire.send_line(json_line(fields))
 
     def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        """Feed lines to the handshake, and pass those after its end to the connection's owner."""
         try:
             used = next((n for n, line in enumerate(lines, 1) if self.step(line)), None)
         except AuthenticationError as error:
@@ -106,6 +107,8 @@ class Handshake:
 
 
 class DiallerHandshake(Handshake):
+    """The side of the handshake that has sent the nonce."""
+
     def step(self, line: bytes) -> bool:
         if line.startswith(ERROR_PREFIX):
             raise AuthenticationError(error_text(line))
@@ -140,6 +143,7 @@ async def dial(wire: Connection, address: tuple[str, int], secret: bytes | None)
     handshake = None
 
     def prepare() -> Connection:
+        """Take over the callbacks once the socket is connected, which starts the time limit."""
         nonlocal handshake
         handshake = None if secret is None else DiallerHandshake(wire, secret)
         return wire

@@ -2,6 +2,10 @@
 
 Each is one atomic step of the model. To match that, every participant is paused until all have been
 informed. When a link goes down, the driver counts the messages that had been delivered.
+
+The driver sends `{"do": COMMAND, ...}` on a node's control connection, and the node calls its
+method `on_COMMAND`. Replies come in the order of the commands, so they need no identifiers. Between
+them, a node may send notifications, which keep the driver's view of the network up to date.
 """
 
 from __future__ import annotations
@@ -111,13 +115,14 @@ class Cluster:
         }
 
     def on_notification(self, node: str, kind: str, data: Any) -> None:
+        """Update the driver's view with what a node reports unasked."""
         if kind == "noticed":
             self.view.record_detection(node, data)
         elif kind == "has_actions":
             self.view.has_actions[node] = data
         elif kind == "raised":
             self.has_raised = True
-        else:
+        else:  # "wish": requests to open or close links
             self.requests[node] = enqueue(self.requests[node], self.codec.decode(data))
         self.notified.set()
 
@@ -195,13 +200,14 @@ class Cluster:
         if isinstance(effect, Partition | Heal):
             await self.update_partitions()
             return True
-        self.view.down ^= {actor}
+        self.view.down ^= {actor}  # what is left is a crash or a restart
         is_done = await self.send_parts({actor: effect}, actor, action)
         if actor in self.view.down:
             self.requests[actor] = ()
         return is_done
 
     async def update_partitions(self) -> None:
+        """Tell every node which directions are blocked, and resume them once all know."""
         await self.broadcast("block", self.nodes, directions=[*self.view.faults.blocked])
         await self.broadcast("go", self.nodes)
 
@@ -228,17 +234,21 @@ class Cluster:
         return self.rng.uniform(0, DETECTION_DELAY if longest is None else longest)
 
     async def apply_change(self, change: Change, actor: str, action: str) -> bool:
+        """Close and open the links of a change, then run its handlers; return if all accepted."""
         parts = self.split(change)
-        if change != Change(tells=change.tells):
+        only_injects = change == Change(tells=change.tells)
+        if not only_injects:
             await self.broadcast("hold", parts)
         self.requests |= dict.fromkeys(change.forgets, ())
         closed, undetected = self.view.apply_change(change)
         ends = [end for u, v in closed for end in ((u, v), (v, u))]
         self.connected -= {frozenset(end) for end in ends}
+        # Each receiver stops first, so that its sender learns exactly which messages arrived.
         taken = await asyncio.gather(*(self.nodes[v].request("unplug", of=u) for u, v in ends))
         for (u, v), number in zip(ends, taken, strict=True):
             delay = self.draw_detection_delay() if (u, v) in undetected else None
             await self.nodes[u].request("falls", of=v, taken=number, after=delay)
+        # After a graceful close, the receiver must know which messages were sent before it.
         for u, v in [end for pair in change.parts for end in (pair, pair[::-1])]:
             sent = (await self.nodes[u].request("report"))["sent"].get(v, 0)
             await self.nodes[v].request("parts", of=u, sent=sent)

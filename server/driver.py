@@ -1,4 +1,9 @@
-"""Drive a run: decide at random which moves and faults happen, and when."""
+"""Drive a run: decide at random which moves and faults happen, and when.
+
+The nodes exchange their messages directly, so the operating system picks the interleaving. The
+driver plays only the environment. It cannot see the nodes' states, so it polls their reports to
+learn when the network is quiescent. The run ends when, in addition, no move is left.
+"""
 
 from __future__ import annotations
 
@@ -95,12 +100,20 @@ class Driver:
         is_quiescent = await self.apply_moves(start + timing.time_limit)
         await cluster.broadcast("hold", cluster.nodes)  # so that the counts agree with the logs
         reports = (await cluster.broadcast("report", cluster.nodes)).values()
-        steps, lost = (sum(report[key] for report in reports) for key in ("steps", "lost"))
+        steps = sum(report["steps"] for report in reports)
+        lost = sum(report["lost"] for report in reports)
         # Nodes stop at slightly different times, so `end` would claim that one missed a deadline.
         is_complete = is_quiescent or not self.latency
         logs = await cluster.broadcast("end", cluster.nodes, is_complete=is_complete)
         moves = [move.label for move in view.history]
-        return RunRecord(logs, is_quiescent, steps, loop.time() - start, lost, moves)
+        return RunRecord(
+            logs=logs,
+            is_quiescent=is_quiescent,
+            steps=steps,
+            seconds=loop.time() - start,
+            lost=lost,
+            moves=moves,
+        )
 
     async def apply_moves(self, deadline: float) -> bool:
         """Apply enabled moves at random; return whether the run ended before the deadline."""
@@ -133,7 +146,8 @@ class Driver:
             # A move may overtake a request, as in the model. In timed mode it has a deadline.
             if not cluster.requests[name] or (not self.latency and self.rng.random() >= 0.75):
                 continue
-            if cluster.first_request(name)[0].failed_opens:
+            change, _ = cluster.first_request(name)
+            if change.failed_opens:
                 if now < self.next_failed_dial[name]:
                     continue
                 self.next_failed_dial[name] = now + FAILED_DIAL_INTERVAL
@@ -159,7 +173,8 @@ class Driver:
         enabled = self.enabled_moves()
         if not enabled and not any(cluster.requests.values()):
             return None
-        return [] if any(report["waits"] for report in reports.values()) else enabled
+        has_deferred_messages = any(report["waits"] for report in reports.values())
+        return [] if has_deferred_messages else enabled
 
     async def next_move_time(self, deadline: float) -> float:
         """Return when the next move is due, unless the network becomes quiescent before.
@@ -174,7 +189,8 @@ class Driver:
         if longest is None:
             reports = (await self.cluster.broadcast("report", self.cluster.nodes)).values()
             scale = self.latency[1] + max(report["longest_timer"] for report in reports)
-            longest = min(2 * scale, (deadline - self.timing.time_limit * 2 / 3 - now) / 2)
+            end_of_first_third = deadline - self.timing.time_limit * 2 / 3
+            longest = min(2 * scale, (end_of_first_third - now) / 2)
         return now + self.rng.uniform(0, longest)
 
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:

@@ -1,4 +1,10 @@
-"""Feed queued messages and expired timers to a node's handlers, and log each step."""
+"""Feed queued messages and expired timers to a node's handlers, and log each step.
+
+A log must be an execution of the model, so each handler call is one atomic step, as it is there.
+Sockets and timers only record what has arrived or expired, and then wake `process_inboxes`. That
+takes one event from each link in turn. A deferred message stays in its inbox and is tried again in
+the next round. While the driver applies a move, the node is paused and its input accumulates.
+"""
 
 from __future__ import annotations
 
@@ -144,8 +150,10 @@ class NodeLoop(ABC):
         """Return to an initial state; see `SocketNode.on_begin`."""
         state = self.config.initial[initial]
         terms = self.config.codec if self.config.keeps_log else None
-        self.node = NodeRunner(self.name, self.layout, terms, state[self.name], state.get(ORIGIN))
-        self.run = seed
+        self.node = NodeRunner(
+            self.name, self.layout, codec=terms, state=state[self.name], origin=state.get(ORIGIN)
+        )
+        self.run = seed  # identifies the run; empty without a driver
         self.has_raised = False
         self.rng = Random(f"{seed} {self.name}")
         self.loss_rate = loses
@@ -158,7 +166,8 @@ class NodeLoop(ABC):
         self.timers = Timers(self.wake, self.rng, repeats_idle=self.node.is_live)
         self.undelivered = deque[tuple[str, Any]]()
         self.log = list[bytes]()
-        self.has_actions = self.defers_actions = False  # the former as the driver knows it
+        self.has_actions = False  # as last told to the driver
+        self.defers_actions = False  # the latest `act` did nothing, and no step has followed
         self.has_backlog = False  # the last batch did not handle everything
         self.requests = state.get(("wish", self.name, ""), ())  # used only without a driver
         self.initial_sends = deque(
@@ -241,9 +250,8 @@ class NodeLoop(ABC):
     def send(self, to: str, message: Any) -> None:
         """Send a message. One addressed to this node goes straight to its inbox."""
         self.reset_peer_timer(to)
-        if (
-            self.layout.policy.reports_losses and self.draws_loss()
-        ):  # here, since the sender must learn of it
+        # A loss that the sender must learn of is drawn here; a silent one, in `deliver_next`.
+        if self.layout.policy.reports_losses and self.draws_loss():
             self.lost += 1
             self.undelivered.append((to, message))
             return
@@ -259,6 +267,7 @@ class NodeLoop(ABC):
             self.report_overflow(link)
 
     def draws_loss(self) -> bool:
+        """Decide at random whether to lose a message, at the run's injected loss rate."""
         return bool(self.loss_rate) and self.rng.random() < self.loss_rate
 
     def process_inboxes(self) -> None:
@@ -292,23 +301,20 @@ class NodeLoop(ABC):
 
         On an unordered channel, messages behind a deferred one are tried too.
         """
-        if not link.inbox:
+        if not link.inbox or not link.up:
             return False
-        other = link.peer
+        policy = self.layout.policy
+        if self.undelivered and policy.reports_losses:
+            return False  # the node first learns of its own lost messages
         is_blocked = link.peer in self.blocked
-        available = (
-            len(link.inbox)
-            if link.up and not (self.undelivered and self.layout.policy.reports_losses)
-            else 0
-        )
-        for position in range(min(available, 1) if self.layout.policy.is_fifo else available):
+        for position in range(1 if policy.is_fifo else len(link.inbox)):
             message = link.inbox[position]
             if link.delivered < link.stale_count:
                 message = self.layout.after_graceful_close(message)
-            lost = not (is_blocked or self.layout.policy.reports_losses) and self.draws_loss()
+            lost = not (is_blocked or policy.reports_losses) and self.draws_loss()
             if lost or is_blocked or self.receive(link, message):
                 if not is_blocked:
-                    self.reset_peer_timer(other)
+                    self.reset_peer_timer(link.peer)
                 self.lost += lost
                 link.delivered += 1
                 del link.inbox[position]
@@ -341,9 +347,11 @@ class NodeLoop(ABC):
     def update_timers(self, since: float | None = None) -> None:
         """Start the timers that the node lists, and cancel the others."""
         ranges = timer_ranges(self.layout, self.node.state)
-        for name in () if self.latency else ranges.keys() & self.links.keys():
-            if name < self.name:  # stagger the timers of two peers that wait for each other
-                ranges[name] = 1.5 * ranges[name][0], 1.5 * ranges[name][1]
+        if not self.latency:
+            for name in ranges.keys() & self.links.keys():
+                if name < self.name:  # stagger the timers of two peers that wait for each other
+                    low, high = ranges[name]
+                    ranges[name] = 1.5 * low, 1.5 * high
         self.timers.update(ranges, since)
 
     def reset_peer_timer(self, other: str) -> None:
@@ -385,6 +393,7 @@ class NodeLoop(ABC):
                 self.notify_driver(failed=f"{self.name}: {text}")
 
     def report_error(self, error: Exception) -> None:
+        """Report an error as a handler's exception, or else as a failure of the command."""
         # A scenario's handlers are called directly, so their exceptions are not wrapped.
         is_direct = isinstance(self.layout, World) and not isinstance(error, ModelError)
         if isinstance(error, HandlerError) or is_direct:
@@ -393,6 +402,7 @@ class NodeLoop(ABC):
             self.report_failure(error)
 
     def report_exception(self, text: str) -> None:
+        """Log a handler's exception. It ends a driven run; a standalone node keeps serving."""
         self.record({RAISED: text})
         self.has_raised = self.driver is not None
         self.notify_driver(raised=True)

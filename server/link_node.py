@@ -10,7 +10,9 @@ from .wire import Connection, Link
 
 class LinkNode(SocketNode):
     def poll_links(self) -> bool:
-        return sum(map(self.deliver_next, [*self.links.values()])) > 0
+        # Every link gets its turn, and a handler may add links.
+        delivered = [self.deliver_next(link) for link in [*self.links.values()]]
+        return any(delivered)
 
     def attach(self, wire: Connection) -> bool:
         if (old := self.link(wire.peer).wire) is not None:
@@ -62,5 +64,6 @@ class LinkNode(SocketNode):
 
     def on_report(self) -> dict[str, Any]:
         report = super().on_report()
-        report["busy"] |= not all(link.up for link in self.links.values())
+        has_undetected_disconnect = not all(link.up for link in self.links.values())
+        report["busy"] |= has_undetected_disconnect
         return report

@@ -25,7 +25,7 @@ CONTROL_PREFIXES = ACK_PREFIX, WELCOME_PREFIX, ERROR_PREFIX
 
 
 class SocketNode(NodeLoop):
-    """Subclasses decide what happens when a socket opens or closes."""
+    """A node with sockets. Subclasses decide what happens when one opens or closes."""
 
     secret: bytes | None = None
 
@@ -78,6 +78,7 @@ class SocketNode(NodeLoop):
             wire.reject(" ".join(str(error).split()) or type(error).__name__)
 
     def receive_messages(self, wire: Connection, lines: list[bytes]) -> None:
+        """Queue a peer's messages, apply its acknowledgements, and wake the handlers."""
         link = self.link_of(wire)
         try:
             for line in lines:
@@ -111,7 +112,7 @@ class SocketNode(NodeLoop):
         elif wire is not self.driver:
             self.warn(f"disconnected {wire.peer or 'a client'}: {reason}", "x-closed")
 
-    def accept_greeting(self, wire: Connection, greeting: Any) -> None:
+    def accept_greeting(self, wire: Connection, greeting: object) -> None:
         """Register an incoming connection. Raises ValueError for an unknown node or another run."""
         if not isinstance(greeting, dict) or not isinstance(other := greeting.get("hello"), str):
             raise ValueError('expected {"hello": NAME} as the first line')
@@ -121,6 +122,7 @@ class SocketNode(NodeLoop):
             return
         if other == self.name or other not in self.layout.nodes:
             raise ValueError(f"expected the name of another node, got {show(other)}")
+        # A peer may restore a lost link, unless a driver owns the links or we closed it on purpose.
         if greeting.get("redial") and (self.run or other in self.closed_peers):
             wire.ignore_input()
             wire.transport.close()
@@ -150,7 +152,7 @@ class SocketNode(NodeLoop):
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
         """Apply this node's part in a move. Return False if it defers the injected message."""
-        closed = [v for _, v in change.falls] if isinstance(change, Change) else []
+        closed = [peer for _, peer in change.falls] if isinstance(change, Change) else []
         in_flight = {other: link.unacknowledged for other, link in self.links.items()}
         effects = self.node.apply_move(change, in_flight, moves, self.rng.choice)
         if isinstance(change, Change) and change.forgets and self.node.state.up:
@@ -166,7 +168,8 @@ class SocketNode(NodeLoop):
     # ---- Commands of the driver ------------------------------------------------------------------
 
     def driver_lost(self, wire: Connection) -> None:
-        self.is_paused |= wire is self.driver  # nobody would collect its growing log
+        if wire is self.driver:
+            self.is_paused = True  # nobody would collect its growing log
 
     def adopt_driver(self, wire: Connection, do: str, arguments: dict[str, Any]) -> None:
         """Hand the node to a driver. Raises ValueError unless its first command begins a run."""
@@ -230,7 +233,7 @@ class SocketNode(NodeLoop):
 
     def on_block(self, directions: Sequence[Sequence[str]]) -> None:
         """Replace the blocked (sender, receiver) pairs, and pause until all nodes have done so."""
-        self.blocked = {u for u, v in directions if v == self.name}
+        self.blocked = {sender for sender, receiver in directions if receiver == self.name}
         self.is_paused = True
 
     def on_part(self, change: Any, moves: str) -> bool:

@@ -9,7 +9,6 @@ import socket
 from collections.abc import Mapping
 from multiprocessing import get_context
 from threading import Thread
-from typing import Any
 
 from roamcheck.model.runtime.faults import uses_tcp
 from roamcheck.model.runtime.log import NodeConfig
@@ -21,7 +20,7 @@ from .peers_file import Address
 from .tcp_node import TcpNode
 
 LOOPBACK = ("127.0.0.1", 0)
-TASKS = set[Any]()  # asyncio holds only weak references to tasks
+TASKS = set[asyncio.Task[None]]()  # asyncio holds only weak references to tasks
 
 
 def make_node(name: str, config: NodeConfig, secret: bytes | None = None) -> SocketNode:
@@ -37,8 +36,7 @@ def start(configs: Mapping[str, NodeConfig], secret: bytes | None = None) -> dic
     addresses: dict[str, Address] = {}
     for name, config in configs.items():
         listener = socket.create_server(LOOPBACK)
-        fork: Any = get_context("fork")
-        fork.Process(
+        get_context("fork").Process(
             target=run_child,
             args=(name, config, secret, listener, read_end, write_end),
             daemon=True,
@@ -73,7 +71,12 @@ def run_child(
         signal.signal(number, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     os.close(write_end)
-    Thread(target=lambda: os.read(read_end, 1) or os._exit(0), daemon=True).start()
+
+    def exit_with_parent() -> None:
+        os.read(read_end, 1)  # blocks until the end of file
+        os._exit(0)
+
+    Thread(target=exit_with_parent, daemon=True).start()
     asyncio.run(serve(make_node(name, config, secret), listener))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 from pathlib import Path
 
@@ -31,7 +32,7 @@ def read_secret(path: str | Path | None = None) -> bytes | None:
         data = os.fsencode(os.environ[VARIABLE])
     else:
         return None
-    secret = data.removeprefix(b"\xef\xbb\xbf").strip()
+    secret = data.removeprefix(codecs.BOM_UTF8).strip()
     if len(secret) < MIN_BYTES or len(data) > MAX_BYTES:
         raise UsageError(
             f"{source}: expected a secret of {MIN_BYTES} to {MAX_BYTES} bytes;"

@@ -48,7 +48,10 @@ def awaits_socket(node: SocketNode, peer: str) -> bool:
 
 
 def should_dial(node: SocketNode, peer: str) -> bool:
-    """Return whether an initial link is missing, and the node neither wants nor handles that."""
+    """Return whether an initial link needs a connection: its first, or one to replace a lost one.
+
+    A link that the node closed on purpose stays closed, and its own pending requests come first.
+    """
     is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.requests)
     return awaits_socket(node, peer) or (node.driver is None and is_lost)
 
@@ -96,6 +99,7 @@ async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
 
 
 async def serve_requests(node: SocketNode, addresses: Mapping[str, Address]) -> None:
+    """Carry out the node's `Open` and `Close` requests until a driver takes over."""
     while node.driver is None and node.layout.policy.has_dialling:
         has_failed = node.requests and not await serve_first(node, addresses)
         await asyncio.sleep(RETRY_INTERVAL if has_failed else POLL_INTERVAL)
@@ -103,21 +107,21 @@ async def serve_requests(node: SocketNode, addresses: Mapping[str, Address]) -> 
 
 async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> bool:
     """Serve the first `Open` and `Close` request. Return False if a peer could not be reached."""
-    before, _ = serve(node.name, node.requests, node.node.state.links, ())
-    if any(awaits_socket(node, peer) for _, peer in before.falls if peer in addresses):
+    planned, _ = serve(node.name, node.requests, node.node.state.links, down=())
+    if any(awaits_socket(node, peer) for _, peer in planned.falls if peer in addresses):
         return False  # what was sent before `Close` must arrive
     wires = {
         peer: wire
-        for _, peer in before.opens
+        for _, peer in planned.opens
         if peer in addresses and (wire := await try_connect(node, addresses[peer]))
     }
     links = node.node.state.links
-    has_succeeded = len(wires) == len(before.opens)
+    has_succeeded = len(wires) == len(planned.opens)
     # The node kept running meanwhile. If that changed the request's effect, try again.
     if (
         node.driver is None
         and node.requests
-        and before == serve(node.name, node.requests, links, ())[0]
+        and planned == serve(node.name, node.requests, links, down=())[0]
     ):
         reached = {peer for peer, wire in wires.items() if not wire.transport.is_closing()}
         unreachable = node.layout.nodes.keys() - reached

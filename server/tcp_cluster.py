@@ -19,6 +19,8 @@ LATE_DETECTION = 0.25
 
 
 class TcpCluster(Cluster):
+    """The running nodes of a network whose links are connections, each of which ends for good."""
+
     view_class = TcpEnvironment
 
     def draw_detection_delay(self) -> float:

@@ -95,11 +95,13 @@ class TcpNode(SocketNode):
             link.wire.ignore_input()
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
-        for link in [*self.connections] if isinstance(change, Crash) else ():
-            self.abandon(link)
-        for dialler, acceptor, *_ in change.opens if isinstance(change, Change) else ():
-            if acceptor == self.name:
-                self.requests = without_close(self.requests, dialler)
+        if isinstance(change, Crash):
+            for link in [*self.connections]:
+                self.abandon(link)
+        elif isinstance(change, Change):
+            for dialler, acceptor, *_ in change.opens:
+                if acceptor == self.name:
+                    self.requests = without_close(self.requests, dialler)
         return super().apply_move(change, moves)
 
     def poll_links(self) -> bool:
@@ -121,6 +123,7 @@ class TcpNode(SocketNode):
         return not is_held and self.deliver_next(link)
 
     def notice(self, link: TcpLink) -> None:
+        """Tell the node that a connection has ended. The driver tracks only the newest one."""
         is_newest = self.links.get(link.peer) is link
         self.abandon(link)
         if is_newest:
@@ -128,6 +131,7 @@ class TcpNode(SocketNode):
         self.apply(self.node.notice(link.peer, link.number, is_newest))
 
     def release(self, link: TcpLink) -> None:
+        """Let the node notice that a connection has ended."""
         link.is_withheld = False
         self.process_inboxes()
 
@@ -145,6 +149,7 @@ class TcpNode(SocketNode):
             self.guarded(self.release, self.rng.choice(withheld))
 
     def on_report(self) -> dict[str, Any]:
+        """Extend the report: an ended connection counts as work until its end of file arrives."""
         report = super().on_report()
         ended = [link for link in self.connections if link.has_ended]
         for link in ended:

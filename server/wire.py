@@ -39,10 +39,11 @@ class Connection(asyncio.Protocol):
         self.on_reject = on_reject
         self.max_line_bytes = MAX_LINE_BYTES
         self.max_unsent_bytes = MAX_UNSENT_BYTES
-        self.is_rejected = self.has_sent_eof = False
+        self.is_rejected = False
+        self.has_sent_eof = False
         self.partial_line = bytearray()
         self.outgoing = list[bytes]()
-        self.delay = 0.0
+        self.delay = 0.0  # seconds added to the latency of all input
         self.delayed = deque[Callable[[], None]]()
         self.peer = ""  # set by the greeting
         self.answered = asyncio.Event()  # the other end has sent something, or hung up
@@ -55,12 +56,14 @@ class Connection(asyncio.Protocol):
             transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def data_received(self, data: bytes) -> None:
+        """Pass complete lines on, in pieces small enough that an overlong line is detected."""
         if self.is_rejected:
             return
         self.answered.set()
         while len(self.partial_line) + len(data) > self.max_line_bytes:
             room = self.max_line_bytes + 1 - len(self.partial_line)
-            if not (end := data.rfind(b"\n", 0, room) + 1):
+            end = data.rfind(b"\n", 0, room) + 1
+            if end == 0:  # no newline within the limit
                 self.reject(f"a line exceeds the limit of {self.max_line_bytes:,} bytes")
                 return
             self.split_lines(data[:end])
@@ -92,6 +95,7 @@ class Connection(asyncio.Protocol):
         loop.call_later(LINGER_SECONDS, self.transport.abort)
 
     def report_close(self) -> None:
+        """Call `on_close`, at most once."""
         on_close = self.on_close
         self.ignore_input()
         on_close(self)
@@ -101,6 +105,7 @@ class Connection(asyncio.Protocol):
         self.after_delay(self.report_close)
 
     def after_delay(self, event: Callable[[], None]) -> None:
+        """Call `event` after the connection's added latency, keeping the order of events."""
         if not self.delay:
             event()
             return
@@ -128,6 +133,7 @@ class Connection(asyncio.Protocol):
         self.outgoing.append(line)
 
     def flush(self) -> None:
+        """Write the pending lines, and reject a peer that has stopped reading."""
         lines, self.outgoing = self.outgoing, []
         if not lines or self.has_sent_eof or self.transport.is_closing():
             return
@@ -199,7 +205,10 @@ class Link:
         self.wire: Connection | None = None
         self.up = True  # False from a disconnect until the node detects it
         self.unacknowledged = deque[Any]()
-        self.sent = self.acknowledged = self.delivered = self.last_ack_sent = 0
+        self.sent = 0
+        self.acknowledged = 0  # of those sent
+        self.delivered = 0  # of the peer's messages
+        self.last_ack_sent = 0
         self.dropped = 0  # by overflow
         self.inbox = deque[Any]()
         self.stale_count = 0  # the peer's first messages, sent before the two last parted

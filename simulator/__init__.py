@@ -1,5 +1,5 @@
 """Discrete-event simulation.
 
-`scheduler` and `timing` run any model with random delays. The other modules reproduce the papers'
+`scheduler.py` runs any model with the random delays of `timing.py`. `radio/` reproduces the papers'
 evaluation: mobile nodes that share a CSMA radio channel.
 """

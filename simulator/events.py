@@ -1,4 +1,10 @@
-"""Group a state's enabled steps into events. This is the same in every run."""
+"""Group a state's enabled steps into events. This is the same in every run.
+
+A model has steps but no clock, and several steps may stand for one occurrence: the alternatives of
+a handler, or a fault at each possible node. Giving each its own random delay would make that
+occurrence come sooner. So the scheduler draws one deadline per event, and picks among the event's
+steps only when it is due. An event keeps its identity from state to state, and so its deadline.
+"""
 
 from __future__ import annotations
 
@@ -74,6 +80,7 @@ class EventTable:
         }
 
     def agenda(self, state: State, enabled: Sequence[int]) -> Agenda:
+        """Return a state's events, queues and timers. The scheduler adds losses and ticks."""
         events: dict[ScheduledEvent, list[int]] = {}
         for index in enabled:
             step = self.model.steps[index]
@@ -85,7 +92,9 @@ class EventTable:
             for node in dict.fromkeys(self.timer_owners.values())
             for name, span in self.durations(state[self.layout.slot[node]]).items()
         }
-        return Agenda(state, enabled, events, self.queues.lengths(state), timers)
+        return Agenda(
+            state, enabled, events=events, queues=self.queues.lengths(state), timers=timers
+        )
 
     def event(self, index: int, state: State) -> ScheduledEvent:
         """Return the event of an enabled step. It does not depend on how branches are numbered."""
@@ -104,9 +113,10 @@ class EventTable:
                 subject = error.call
         arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
         timer = None if owner is None else (owner, subject)
-        return ScheduledEvent(step.action, arguments, subject, queue, timer)
+        return ScheduledEvent(step.action, arguments, subject, queue=queue, timer=timer)
 
     def durations(self, node: Any) -> Mapping[str, Span]:
+        """Return the range of seconds of each timer that a node's state lists."""
         if self.tick:  # as the model has rounded them
             return {name: (low * self.tick, high * self.tick) for name, low, high in node.clocks}
         try:
@@ -145,7 +155,7 @@ def node_events(layout: NodeLayout, step: Step, state: State) -> Sequence[object
 
 def appended_resets(
     layout: NodeLayout, name: str, node: Any, calls: Sequence[Any]
-) -> Iterator[Any]:
+) -> Iterator[tuple[str, str, tuple[str]]]:
     """Yield the timer resets of handler calls that a step appends to a node's slot."""
     for event, *arguments in calls:
         node, sends = layout.react_deterministically(name, node, event, *arguments)

@@ -34,7 +34,7 @@ class Queues:
             if has_tag(name, "ended") and name[1:] in layout.slot
         }
         has_copies = model_tick(model) is not None and not layout.policy.is_fifo
-        self.unordered = [layout.slot[channel] for channel in layout.channels if has_copies]
+        self.unordered = [layout.slot[channel] for channel in layout.channels] if has_copies else []
 
     def lengths(self, state: tuple[Any, ...]) -> dict[QueueKey, int]:
         """Return the lengths of the queues that are not empty, ended connections first."""

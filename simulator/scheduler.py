@@ -36,7 +36,7 @@ class Scheduler:
         self.latency = timing.latency or DEFAULT_LATENCY
         self.now = 0.0
         self.end = timing.most
-        self.simultaneous = 0
+        self.simultaneous = 0  # consecutive steps that took no time
         self.moves_made: set[ScheduledEvent] = set()
         self.deadlines: dict[ScheduledEvent, float] = {}
         self.arrivals: dict[QueueKey, list[float]] = {}
@@ -55,7 +55,8 @@ class Scheduler:
         self.now = max(self.now, time)
         if time == tick:
             return self.table.tick_step
-        return self.take(self.pick([e for e, due in self.deadlines.items() if due == time]), agenda)
+        earliest = [event for event, due in self.deadlines.items() if due == time]
+        return self.take(self.pick(earliest), agenda)
 
     def take(self, event: ScheduledEvent, agenda: Agenda) -> int:
         """Return one of the event's steps, and drop the deadlines that it ends."""
@@ -80,7 +81,8 @@ class Scheduler:
         layout = self.table.layout
         if "budget" in arguments and isinstance(layout, NetworkLayout):
             budget = getattr(layout.net, arguments["budget"])
-            return bool((budget[arguments["who"]] if isinstance(budget, Mapping) else budget) < ALL)
+            limit = budget[arguments["who"]] if isinstance(budget, Mapping) else budget
+            return bool(limit < ALL)
         return step.kind is StepKind.ENVIRONMENT and event not in self.moves_made
 
     def pick(self, options: Sequence[T]) -> T:
@@ -106,7 +108,9 @@ class Scheduler:
             del times[length:]
             while len(times) < length:
                 time = self.after(sample(self.latency, self.rng))
-                insort(times, max(time, times[-1]) if times and queue.message is None else time)
+                if times and queue.message is None:  # FIFO: it cannot overtake the previous one
+                    time = max(time, times[-1])
+                insort(times, time)
             self.arrivals[queue] = times
 
     def track_timers(self, durations: Mapping[Timer, Span]) -> None:
@@ -118,6 +122,7 @@ class Scheduler:
             self.timers[timer] = running[timer]
 
     def deadline(self, event: ScheduledEvent, agenda: Agenda) -> float:
+        """Return when an enabled event is due, drawing a delay if it has just become enabled."""
         if event.queue is not None:
             return self.arrivals[event.queue][0]
         if event.timer is not None:

@@ -33,12 +33,18 @@ class Timing:
         for name, value in asdict(self).items():
             if name == "latency" and value is None:
                 continue
-            is_range = name in ("latency", "notice")
-            match value if is_range else (value, 1 if name == "loss" else value):
+            if name in ("latency", "notice"):
+                span = value
+                expected = "a range (low, high)"
+            elif name == "loss":
+                span = (value, 1)
+                expected = "a probability"
+            else:
+                span = (value, value)
+                expected = "a non-negative number"
+            match span:
                 case (int() | float() as low, int() | float() as high) if 0 <= low <= high:
                     continue
-            expected = "a probability" if name == "loss" else "a non-negative number"
-            expected = "a range (low, high)" if is_range else expected
             raise UsageError(f"Timing: {name} must be {expected}, got {value!r}")
 
     def within(self, declared: Span | None) -> Timing:

@@ -228,6 +228,7 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
 
 
 def to_engine_options(options: CheckOptions) -> EngineOptions:
+    """Return the engine's options for the command line. Raises UsageError."""
     workers = options["workers"]
     bits = int(options["fingerprint_bits"])
     if options["engine"] == "reference":
@@ -282,10 +283,10 @@ def check_target(
     result = results[0]
     is_both = len(results) > 1
     costs = cost_record(cost_config, options["max_states"]) if cost_config and result.model else {}
-    paths = [
-        reporter.record(r, costs | (coverage(r) if options["counts"] else {}), is_both)
-        for r in results
-    ]
+    paths = []
+    for each in results:
+        extra = costs | (coverage(each) if options["counts"] else {})
+        paths.append(reporter.record(each, extra, name_world=is_both))
     if not reporter.lines.quiet:
         if is_both:
             reporter.print_worlds(result, results[1], paths[0])
@@ -302,13 +303,13 @@ def check_target(
 def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
     """Say why a search ended early, unless a violation ended it."""
     is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
-    has_cause = (result.failure and not is_past_failures) or (
-        options.first and result.exit_code is ExitCode.VIOLATED
-    )
-    if result.stats.stopped is not None and not has_cause:
+    ended_by_exception = result.failure and not is_past_failures
+    ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
+    if result.stats.stopped is not None and not (ended_by_exception or ended_by_first):
         why = result.stats.stopped.removeprefix("the search did not finish").lstrip(": ")
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
-        report.warn(f"warning: {target}: the search ended early{why and f': {why}'}{hint}")
+        detail = f": {why}" if why else ""
+        report.warn(f"warning: {target}: the search ended early{detail}{hint}")
 
 
 def coverage(result: Result) -> dict[str, Any]:
@@ -321,6 +322,7 @@ def coverage(result: Result) -> dict[str, Any]:
 
 
 def print_counts(result: Result) -> None:
+    """Print what `--counts` adds: search statistics, and unexercised guards and moves."""
     report.print_search_stats(result.stats)
     unexercised = coverage(result)
     for kind, guards in (unexercised["guards"] or {}).items():

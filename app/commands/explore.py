@@ -77,7 +77,7 @@ def explore(
         digests = file_digests(system.source_files())
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED
         with report.progress(system.name) as progress:
-            options = EngineOptions(limit, reduce=False)
+            options = EngineOptions(max_states=limit, reduce=False)
             result = check_system(system, options=options, progress=progress, choose_merging=False)
     click.get_current_context().with_resource(system.imports())
     try:

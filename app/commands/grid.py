@@ -26,7 +26,9 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
         lines.add(record)
         codes.add(ExitCode(record["exit_code"]))
         searches += len(record["searches"])
-        values = [record["set"][name] for name in first_point] + [record["world"]] * bool(world)
+        values = [record["set"][name] for name in first_point]
+        if world:
+            values.append(record["world"])
         label = " ".join(map("{}={}".format, axes, values)) or target
         warn_problems(label, record)
         fault_models.append({"label": label, "fault_model": record.get("fault_model")})
@@ -57,9 +59,11 @@ def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
         for name, result in search.get("properties", {}).items():
             if result["length"] is not None and results.get(name, {}).get("length") is None:
                 results[name] = {**result, "seed": search["seed"]}
-    return {
-        name: f"{display_status(result['verdict'])} {result['length'] or ''}".rstrip()
-        + " (bounded)" * result["bounded"]
-        + (f" (seed {result['seed']})" if "seed" in result else "")
-        for name, result in results.items()
-    }
+    cells = {}
+    for name, result in results.items():
+        cells[name] = f"{display_status(result['verdict'])} {result['length'] or ''}".rstrip()
+        if result["bounded"]:
+            cells[name] += " (bounded)"
+        if "seed" in result:
+            cells[name] += f" (seed {result['seed']})"
+    return cells

@@ -52,30 +52,23 @@ class Session:
         return self.builder.with_model(partial(self.execute_in, line))
 
     def execute_in(self, line: str, model: Model) -> str:
+        """Execute one line of input in `model`, and return the response."""
         if model is not self.trace.model:  # a network is rebuilt as it discovers more branches
-            rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
-            moved = partial(position_in, model, self.trace)
-            loop = self.trace.loop_start
-            self.position = moved(self.position)
-            loop = loop and moved(loop)
-            self.trace = replace(self.trace, model=model, steps=rebuilt.steps, loop_start=loop)
+            self.move_to(model)
         command, _, argument = map(str.strip, line.strip().partition(" "))
         match command:
             case "" | "n" | "next":
                 later = [s.number for s in self.trace.merged_steps if s.number > self.position]
                 return self.go(later[0]) if later else self.end()
             case "p" | "prev" | "previous":
+                if not self.position:
+                    return "already at the initial state"
                 earlier = [s.number for s in self.trace.merged_steps if s.number < self.position]
-                return (
-                    self.go(max(earlier, default=0))
-                    if self.position
-                    else "already at the initial state"
-                )
+                return self.go(max(earlier, default=0))
             case "g" | "go":
-                is_number = NUMBER.fullmatch(argument)
-                return (
-                    self.go(int(argument)) if is_number else "expected a step number, such as: g 3"
-                )
+                if not NUMBER.fullmatch(argument):
+                    return "expected a step number, such as: g 3"
+                return self.go(int(argument))
             case "s" | "state":
                 return self.show(argument)
             case "e" | "enabled":
@@ -91,6 +84,14 @@ class Session:
                 return HELP
         return f"unknown command {command!r}; h lists the commands"
 
+    def move_to(self, model: Model) -> None:
+        """Carry the trace and the position over to a rebuilt model."""
+        rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
+        moved = partial(position_in, model, self.trace)
+        self.position = moved(self.position)
+        loop_start = self.trace.loop_start and moved(self.trace.loop_start)
+        self.trace = replace(self.trace, model=model, steps=rebuilt.steps, loop_start=loop_start)
+
     def go(self, number: int) -> str:
         """Go to the state after step `number`, and describe that step or run of ticks."""
         if number > self.trace.length:
@@ -102,8 +103,9 @@ class Session:
         return "\n".join(self.trace.system.presenter.step_lines(step))
 
     def end(self) -> str:
+        """Return the message for the end of the trace, with its violation and cycle."""
         trace = self.trace
-        loop = self.trace.loop_start
+        loop = trace.loop_start
         if trace.violation is None:
             return "end of the trace"
         cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat forever"
@@ -117,13 +119,8 @@ class Session:
         lines = []
         for slot, value in zip(names, self.state, strict=True):
             if slot == name or (not name and value != ()):
-                lines += [
-                    slot,
-                    *(
-                        INDENT + line
-                        for line in self.trace.system.presenter.labelled_slot_lines(slot, value)
-                    ),
-                ]
+                content = self.trace.system.presenter.labelled_slot_lines(slot, value)
+                lines += [slot, *(INDENT + line for line in content)]
         return "\n".join(lines)
 
     def why(self, name: str) -> str:

@@ -69,7 +69,7 @@ def replay_command(
     Exit code: 0 the steps and the violation reproduce, 2 bad input, 4 it does not replay.
     """
     lines = report.JsonLines(json_to)
-    validate_options(step, interactive, form, lines.quiet)
+    validate_options(step, interactive, form, is_json=lines.quiet)
     try:
         with report.redirect_model_output():
             system, recording = loader.load_recording(path, model)
@@ -79,7 +79,7 @@ def replay_command(
                 )
             trace = loader.replay_loaded(system, recording)
     except ReplayMismatch as error:
-        print_recording(system, recording, error.executed, form, lines)
+        print_recording(system, recording, executed=error.executed, form=form, lines=lines)
         report.warn(f"error: {printable(path)}: does not replay: {error}")
         sys.exit(ExitCode.DISAGREES)
     for warning in trace.warnings:
@@ -97,6 +97,7 @@ def replay_command(
 
 
 def validate_options(step: int | None, interactive: bool, form: str, is_json: bool) -> None:
+    """Refuse options that do not go together, and warn about those without effect."""
     if is_json and (interactive or form != "text"):
         raise UsageError(
             "--json - writes to standard output; leave out --interactive and --to, or"
@@ -150,6 +151,7 @@ def print_recording(
 
 
 def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
+    """Print the trace in the format `form`; as text, only the step `step` if one is given."""
     if form in PAGE_FORMATS:
         from roamcheck.app.pages import export as page_export
 

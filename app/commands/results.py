@@ -80,8 +80,9 @@ class Reporter:
         """Save the traces, emit the JSON and the warnings, and return the traces' paths."""
         system = result.system
         paths = {}
+        infix = f"{system.world}." if name_world else ""
         try:
-            paths = save_traces(result, self.folder, f"{system.world}." * name_world)
+            paths = save_traces(result, self.folder, infix)
         except FileError as error:
             self.codes.append(refuse(error))
         is_secondary = name_world and system.world != "real"  # its traces are not printed
@@ -124,7 +125,8 @@ class Reporter:
         rows = []
         for name in names:
             verdicts = [" ".join(result[name].cells()[:2]).rstrip() for result in (real, ideal)]
-            remark = "holds only in the ideal world; " * (real[name].failed and ideal[name].ok)
+            only_ideal = real[name].failed and ideal[name].ok
+            remark = "holds only in the ideal world; " if only_ideal else ""
             rows.append((real.system.label(name), *verdicts, remark + real[name].cells()[2]))
         columns = ("property", "real", "ideal", "details (real)")
         report.property_table(columns, rows, [paths.get(name) for name in names])
@@ -142,6 +144,13 @@ class Reporter:
                 if model is not None and saved.trace is traces[name]:
                     command = ["roamcheck", "replay", str(saved.path), "--model", model]
                     report.say(f"to replay it:\n  {shlex.join(command)}")
+
+
+def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
+    """Return where traces go: to `--traces`, else to the default, but nowhere with `--json -`."""
+    if traces is not None:
+        return traces
+    return None if lines.quiet else DEFAULT_FOLDER
 
 
 def trace_priority(result: Result, name: str) -> tuple[int, ...]:

@@ -138,7 +138,14 @@ def run(
             folder = Path(logs or scratch)
             try:
                 for done in execute_runs(
-                    system, configs, addresses, timing, times, seed, folder, secret
+                    system,
+                    configs,
+                    addresses,
+                    timing,
+                    times=times,
+                    seed=seed,
+                    root=folder,
+                    secret=secret,
                 ):
                     runs.append(done)
             except KeyboardInterrupt:
@@ -209,7 +216,13 @@ def parse_timing(
             " mft-pubsub-r has, or `losses` to your network"
         )
     pause = None if spread is None else upper_bound("--spread", spread)
-    return RunTiming(pause, values.get("half-open"), loss, values.get("delay", 0.0), time_limit)
+    return RunTiming(
+        move_interval=pause,
+        detection_delay=values.get("half-open"),
+        loss=loss,
+        delay=values.get("delay", 0.0),
+        time_limit=time_limit,
+    )
 
 
 def upper_bound(flag: str, span: Span) -> float:
@@ -242,20 +255,22 @@ def execute_runs(
             record = runner.run(driver.run(f"{seed} {number}"))
             folder = root / f"{number:04}"
             lossy_system = system.deployment.allowing_losses(record.lost)
-            for old in folder.glob("*.ndjson"):
-                reject_newer_log(old)
-            for old in (
-                *folder.glob("*.ndjson"),
-                *(folder / name for name in loader.LOG_MANIFESTS),
-            ):
-                old.unlink(missing_ok=True)
-            for file, text in (
-                lossy_system.deployment.log_manifest(),
-                *((log_file_name(node), add_marker(log)) for node, log in record.logs.items()),
-            ):
-                write_text(folder / file, text)
+            write_logs(folder, lossy_system, record)
             yield record, validate_logs(lossy_system, folder)
             count(number + 1)
+
+
+def write_logs(folder: Path, system: System, record: RunRecord) -> None:
+    """Replace the logs and the manifest in `folder`, unless a newer release wrote them."""
+    old_logs = [*folder.glob("*.ndjson")]
+    for old in old_logs:
+        reject_newer_log(old)
+    for old in (*old_logs, *(folder / name for name in loader.LOG_MANIFESTS)):
+        old.unlink(missing_ok=True)
+    manifest_name, manifest = system.deployment.log_manifest()
+    write_text(folder / manifest_name, manifest)
+    for node, log in record.logs.items():
+        write_text(folder / log_file_name(node), add_marker(log))
 
 
 # ---- Output --------------------------------------------------------------------------------------
@@ -273,19 +288,15 @@ def outcome(
     possible = [f"possibly {prop}" for prop in (*validation.ambiguous, *validation.undecided)]
     violated = ", ".join([*validation.violations, *possible]) or unknown
     is_cut_off = not record.is_quiescent and validation.exception is None
-    if is_cut_off and validation.verdict is not Conformance.NONE:
-        return deliveries, violated, "cut off"
     if validation.verdict is Conformance.NONE:
-        return (
-            deliveries,
-            violated,
-            f"no, but with {validation.alternative}" if validation.alternative else "no",
-        )
-    return (
-        deliveries,
-        violated,
-        "yes" if validation.verdict is Conformance.RUN else validation.verdict.value,
-    )
+        conforms = f"no, but with {validation.alternative}" if validation.alternative else "no"
+    elif is_cut_off:
+        conforms = "cut off"
+    elif validation.verdict is Conformance.RUN:
+        conforms = "yes"
+    else:
+        conforms = validation.verdict.value
+    return deliveries, violated, conforms
 
 
 def received_events(log: str) -> list[str]:
@@ -297,7 +308,7 @@ def received_events(log: str) -> list[str]:
 def print_summary(
     name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
 ) -> None:
-    """Print the outcomes by frequency, then the violations beside the verdicts of `check`."""
+    """Print the outcomes by frequency, then the violations."""
     report.paragraphs([*system.heading(), *system.symmetry_notes()])
     steps = sum(record.steps for record, _ in runs)
     seconds = sum(record.seconds for record, _ in runs)
@@ -314,13 +325,19 @@ def print_summary(
             del row[1]
     report.table(columns, rows)
     report.paragraphs([*outcome_notes(runs)])
+    print_violations(name, system, runs, verdicts, logs)
+
+
+def print_violations(
+    name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
+) -> None:
+    """Print in how many runs each property was violated, beside the verdict of `check`."""
     violated = Counter(prop for _, validation in runs for prop in validation.violations)
-    first = {
-        prop: n
-        for n, (_, validation) in reversed([*enumerate(runs)])
-        for prop in validation.violations
-    }
-    rows.clear()
+    first: dict[str, int] = {}  # by property, the first run that violates it
+    for number, (_, validation) in enumerate(runs):
+        for prop in validation.violations:
+            first.setdefault(prop, number)
+    rows = []
     for prop, verdict in verdicts.items():
         if prop in violated or isinstance(verdict, Violated):
             path = f"{logs}/{first[prop]:04}" if logs and prop in first else ""

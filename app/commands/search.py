@@ -137,7 +137,14 @@ def search(
         from .papers.reach import reach_all
 
         options["examples"] = options["examples"] if has_examples else Z3_SOLUTIONS
-        reach_all(targets, options["reach"], json_to, traces, tell, options)
+        reach_all(
+            targets,
+            text=options["reach"],
+            json_to=json_to,
+            traces=traces,
+            tell=tell,
+            options=options,
+        )
     reporter = Reporter(json_to, traces, tell)
     if options["generate"] is None:
         sys.exit(reporter.for_each(targets, given, partial(search_target, reporter, options)))
@@ -145,13 +152,14 @@ def search(
     failing = generate.find_failing_scenario(options, reporter.lines, reporter.folder)
     if failing is None:
         sys.exit(ExitCode.UNDECIDED)
+    scenario, violated = failing
     options |= {
-        "properties": failing[1:],
+        "properties": (violated,),
         "strategy": "swarm",
         "database": None,
         "no_targets": False,
     }
-    sys.exit(search_target(reporter, options, failing[0], given))
+    sys.exit(search_target(reporter, options, scenario, given))
 
 
 def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
@@ -179,6 +187,7 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
 def search_target(
     reporter: Reporter, options: SearchOptions, target: loader.Target, params: Sequence[str]
 ) -> ExitCode:
+    """Sample one target, report the result, and return its exit code."""
     system = load_target(target, options, params)
     with report.redirect_model_output(), report.status() as show:
         result = api.search(

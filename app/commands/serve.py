@@ -177,6 +177,7 @@ class RequiredLog:
     def __init__(self, node: SocketNode, path: Path) -> None:
         self.node = node
         is_scenario = isinstance(node.layout, World)
+        # The line that separates this process's entries from those of an earlier one.
         restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}
         try:
             self.writer = LogWriter(path, json_line(restart))
@@ -193,11 +194,12 @@ class RequiredLog:
         self.require(self.writer.close)
 
     def require(self, action: Callable[[], None]) -> None:
+        """Perform an operation on the log, and exit with an error if it fails."""
         try:
             action()
         except OSError as error:
-            self.node.has_raised = True
-            self.node.journal = None  # no step while the loop closes
+            self.node.has_raised = True  # no step while the loop closes
+            self.node.journal = None
             text = f"{self.writer.path}: cannot write the log: {error.strerror}"
             sys.exit(refuse(FileError(text)))
 

@@ -170,12 +170,27 @@ def simulate(
             if "speed" in params:
                 warn_unused(["speed"], "with --set speed")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
-            config = parse_config(name, speed_text, protocol, label, readings, params, mutant)
+            config = parse_config(
+                name,
+                speed=speed_text,
+                protocol=protocol,
+                readings=label,
+                reading=readings,
+                overrides=params,
+                mutant=mutant,
+            )
             if protocol == "aodv":
                 warn_unused_by_aodv(params)
             warn_unused_readings([protocol], readings)
             sys.exit(
-                simulate_radio(config, runs or DEFAULT_RADIO_RUNS, seed, lines, speed_text, log)
+                simulate_radio(
+                    config,
+                    runs=runs or DEFAULT_RADIO_RUNS,
+                    seed=seed,
+                    lines=lines,
+                    speed=speed_text,
+                    log=log,
+                )
             )
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system = load_target(name, {**options, "mutant": mutant}, given)
@@ -184,9 +199,16 @@ def simulate(
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):
             require_writable_folder(Path(folder))
-        timing = Timing(latency, finds_out, moves, loss, most=seconds)
+        timing = Timing(latency=latency, notice=finds_out, moves=moves, loss=loss, most=seconds)
         with report.redirect_model_output(), report.counting("runs", runs) as progress:
-            result = simulate_system(system, runs, seed, timing, log is not None, progress)
+            result = simulate_system(
+                system,
+                runs=runs,
+                seed=seed,
+                timing=timing,
+                keep_runs=log is not None,
+                progress=progress,
+            )
             paths = save_runs(result, traces, log)
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
     except RoamcheckError as error:

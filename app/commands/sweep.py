@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, nullcontext, suppress
 from importlib.util import find_spec
 from time import monotonic
@@ -16,6 +16,7 @@ from roamcheck.app.options import (
     BOTH_WORLDS,
     EnumerationOptions,
     SweepOptions,
+    add_options,
     common_options,
     parse_assignments,
     refuse,
@@ -76,17 +77,6 @@ SPARK_OPTIONS = (
         "--conf", multiple=True, metavar="NAME=VALUE", help="A Spark property (repeatable)."
     ),
 )
-
-
-def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
-    """Return a decorator that adds the given groups of click options, in order."""
-
-    def add(command: Callable[..., Any]) -> Callable[..., Any]:
-        for option in reversed([option for group in groups for option in group]):
-            command = option(command)
-        return command
-
-    return add
 
 
 @click.command(
@@ -199,7 +189,11 @@ def to_limits(options: SweepOptions) -> JobLimits:
 
     seeds = range(options["seed"], options["seed"] + options["seeds"])
     return JobLimits(
-        options["max_states"], options["strategy"], seeds, options["examples"], options["steps"]
+        max_states=options["max_states"],
+        strategy=options["strategy"],
+        seeds=seeds,
+        examples=options["examples"],
+        max_steps=options["steps"],
     )
 
 
@@ -218,7 +212,13 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
     points = expand_grid(parse_assignments(parameters, "--set"))
     worlds = [*WORLDS] if BOTH_WORLDS in options["worlds"] else [*dict.fromkeys(options["worlds"])]
     with report.redirect_model_output():
-        return plan_network(targets[0], points, to_limits(options), worlds, options["properties"])
+        return plan_network(
+            targets[0],
+            points,
+            limits=to_limits(options),
+            worlds=worlds,
+            properties=options["properties"],
+        )
 
 
 def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
@@ -266,19 +266,20 @@ def to_axes(options: SweepOptions) -> Axes:
     from roamcheck.checker.sweeps.scenarios.jobs import Axes, parse_radio
 
     def axis(values: tuple[str, ...], all_values: Iterable[str] = ()) -> tuple[str | None, ...]:
+        """Return an option's distinct values. None stands for the scenario's own setting."""
         chosen = tuple(all_values) if ALL in values else values
         return tuple(dict.fromkeys(chosen)) or (None,)
 
     return Axes(
-        axis(options["protocols"], PROTOCOLS),
-        axis(options["readings"], NAMED_SETS),
-        tuple(parse_assignments(options["reading"], "--reading").items()),
-        tuple(WORLDS) if BOTH_WORLDS in options["worlds"] else axis(options["worlds"]),
-        axis(options["in_flight"]),
-        axis(options["bounce"]),
-        axis(options["client_links"]),
-        tuple(dict.fromkeys(map(parse_radio, options["radios"]))) or (None,),
-        options["properties"],
+        protocols=axis(options["protocols"], PROTOCOLS),
+        readings=axis(options["readings"], NAMED_SETS),
+        reading=tuple(parse_assignments(options["reading"], "--reading").items()),
+        worlds=tuple(WORLDS) if BOTH_WORLDS in options["worlds"] else axis(options["worlds"]),
+        in_flight=axis(options["in_flight"]),
+        bounce=axis(options["bounce"]),
+        client_links=axis(options["client_links"]),
+        radios=tuple(dict.fromkeys(map(parse_radio, options["radios"]))) or (None,),
+        properties=options["properties"],
     )
 
 
@@ -336,7 +337,7 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)
     report.say(
-        f"{configurations:,} configuration{'s' * (configurations != 1)},"
+        f"{configurations:,} configuration{'' if configurations == 1 else 's'},"
         f" {counts.explored.total():,} explored,"
         f" {counts.searched.total():,} random searches; {seconds:.1f} s"
     )

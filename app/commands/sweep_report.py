@@ -10,7 +10,13 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.figures import draw_sweep_figures
-from roamcheck.app.options import common_options, parse_assignments, refuse, warn_unused
+from roamcheck.app.options import (
+    add_options,
+    common_options,
+    parse_assignments,
+    refuse,
+    warn_unused,
+)
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.spark.failures import SparkJobError
@@ -18,7 +24,7 @@ from roamcheck.checker.storage.files import require_writable_folder, write_text
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
-from .sweep import SPARK_OPTIONS, add_options, require_pyarrow
+from .sweep import SPARK_OPTIONS, require_pyarrow
 from .sweep_tables import print_report
 
 REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
@@ -97,6 +103,7 @@ def local_folder(option: str, value: str | None) -> Path | None:
         return None
     if not isinstance(location := parse_location(value), Path):
         raise UsageError(f"{option} must be a folder on this machine, got {value}")
+    # Keep a plain path as the user spelled it, since it is printed.
     path = Path(value) if Path(value).absolute() == location else location
     require_writable_folder(path)
     return path
@@ -110,6 +117,7 @@ def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str
 
 
 def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> dict[str, Any]:
+    """Open the sweep in `folder`, and return the summary that the report prints."""
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.report.migration import open_sweep
     from roamcheck.checker.sweeps.report.summary import summarize

@@ -127,9 +127,7 @@ def print_combinations(summary: Row, names: list[str], properties: list[str]) ->
     rows = [
         [
             *text_cells(row, names),
-            "error"
-            if row["outcome"] == "error"
-            else f"{row['states'] or 0:,}{'+' * (not row['complete'])}",
+            format_states(row),
             *(format_verdict(verdicts.get((row["number"], name)), row) for name in properties),
         ]
         for row in combinations
@@ -139,6 +137,14 @@ def print_combinations(summary: Row, names: list[str], properties: list[str]) ->
         title += "; + not all states were explored"
     print_section(title, [*names, "states", *properties], rows)
     print_fault_models(combinations, names)
+
+
+def format_states(combination: Row) -> str:
+    """Format the number of states, with "+" if the exploration was incomplete."""
+    if combination["outcome"] == "error":
+        return "error"
+    count = f"{combination['states'] or 0:,}"
+    return count if combination["complete"] else f"{count}+"
 
 
 def print_fault_models(combinations: list[Row], names: list[str]) -> None:
@@ -196,10 +202,12 @@ def format_failures(row: Row | None) -> str:
     if row is None:
         return "–"
     shortest = "" if row["shortest"] is None else f" ({row['shortest']})"
-    return f"{row['violated']:,}{shortest}" + f", {row['undecided']:,}?" * bool(row["undecided"])
+    undecided = f", {row['undecided']:,}?" if row["undecided"] else ""
+    return f"{row['violated']:,}{shortest}{undecided}"
 
 
 def print_network_causes(summary: Row, names: list[str]) -> None:
+    """Print each distinct cause of a violation, and the command that replays its shortest trace."""
     causes = summary["causes"]
     if not causes:
         if any(row["verdict"] == "violated" for row in summary["verdicts"]):

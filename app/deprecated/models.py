@@ -75,6 +75,7 @@ def adapt_model(model: Model) -> Model:
 
 
 def adapt_step(model: Model, step: Step) -> Step:
+    """Wrap a step's `react` as an action. One that selects its footprint reads every slot."""
     footprint: object = step.footprint
     step = replace(step, cost=None)  # only a hint in release 0.1
     if isinstance(footprint, SelectedFootprint):

@@ -108,11 +108,13 @@ class ModelAssertions:
         return self
 
     def _unreduced(self) -> Result:
+        """Return the result without reductions, which alter counts and trace lengths."""
         if not self.result.stats.reductions:
             return self.result
         return cached_result(self._item.config, self.system, replace(self._engine, reduce=False))
 
     def _why_not_holds(self, name: str) -> str | None:
+        """Return why `holds` fails, or None. Under sampling, an unrefuted property passes."""
         result = self.result
         properties = result.model.properties if result.model else ()
         is_goal = any(p.name == name and p.kind is PropertyKind.REACHABILITY for p in properties)
@@ -124,7 +126,7 @@ class ModelAssertions:
     def _why_not_violated(self, within: int | None, name: str) -> str | None:
         prop = self.result[name]
         problem = self.result.why_not_violated(name, within)
-        if problem and prop.failed and not prop.shortest:
+        if problem and prop.failed and not prop.shortest:  # a shorter trace may meet `within`
             return self._unreduced().why_not_violated(name, within)
         return problem
 
@@ -153,6 +155,7 @@ class ModelAssertions:
             yield from (Path(folder) / f"{stem}.{number}.jsonl" for number in count(2))
 
     def _save(self, name: str, trace: Trace) -> Path | None:
+        """Write the trace without overwriting another one of this test, and return its path."""
         written = self._item.stash.setdefault(WRITTEN, {})
         for path in self._trace_paths(name):
             text = trace.dumps()

@@ -64,11 +64,12 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     if is_cacheable:
         results[key] = result
         if len(results) > MAX_CACHED:
-            del results[next(iter(results))]
+            del results[next(iter(results))]  # the oldest
     return result
 
 
 def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
+    """Check or sample the system with the test's choices, or else the command line's."""
     defaults = config.option
     engine = choice.engine or defaults.roamcheck_engine or "tabled"
     require_choice("engine", engine, ENGINES)
@@ -86,7 +87,9 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     debug = engine == "tabled" and (
         defaults.roamcheck_debug if choice.debug is None else choice.debug
     )
-    options = EngineOptions(max_states, reduce=choice.reduce, debug=debug, warn_only=True)
+    options = EngineOptions(
+        max_states=max_states, reduce=choice.reduce, debug=debug, warn_only=True
+    )
     return check_system(system, engine, options)
 
 
@@ -127,6 +130,7 @@ class TerminalLog(logging.Handler):
 
 
 def show_log(config: pytest.Config) -> None:
+    """Send roamcheck's log messages to pytest's terminal until the session ends."""
     terminal = config.pluginmanager.get_plugin("terminalreporter")
     if terminal is not None and not any(isinstance(h, TerminalLog) for h in LOG.handlers):
         handler = TerminalLog(terminal)

@@ -44,9 +44,8 @@ class Checker:
         if scenario is not None:
             options["scenario"] = scenario
         engine = EngineChoice(**{key: options[key] for key in ENGINE_KEYWORDS if key in options})
-        self.created.append(
-            assertions := ModelAssertions(self._item, partial(self._load, options), engine)
-        )
+        assertions = ModelAssertions(self._item, partial(self._load, options), engine)
+        self.created.append(assertions)
         return assertions
 
     network = __call__
@@ -64,7 +63,8 @@ class Checker:
 
     def log(self, folder: str | os.PathLike[str], of: Target | None = None) -> LogAssertions:
         """Return the assertions for the logs in `folder`; `of` is their model."""
-        self.created.append(assertions := LogAssertions(self._item, Path(folder), of))
+        assertions = LogAssertions(self._item, Path(folder), of)
+        self.created.append(assertions)
         return assertions
 
     def model(

@@ -32,6 +32,7 @@ class ScenarioFile(pytest.File):
             raise self.CollectError(str(error)) from None
 
     def _items(self, scenario: Scenario, expectation: Expectation) -> Iterator[pytest.Item]:
+        """Yield a test for each property that is listed, or is required and applicable."""
         protocol = expectation.protocol
         readings = expectation.readings
         config = make_config(scenario, protocol=protocol, readings=readings)
@@ -65,6 +66,7 @@ class ScenarioItem(pytest.Item):
             self.add_marker(pytest.mark.xdist_group(str(self.path)))
 
     def runtest(self) -> None:
+        """Assert the expected verdict. A failure says so if the ideal world would meet it."""
         assertions = ModelAssertions(self, self.load, EngineChoice())
         expected = self.expected
         try:
@@ -90,9 +92,9 @@ class ScenarioItem(pytest.Item):
         within = self.expected.within
         if name not in result.properties:
             return False
-        return (
-            not result.why_not_violated(name, within) if self.expected.violated else result[name].ok
-        )
+        if self.expected.violated:
+            return not result.why_not_violated(name, within)
+        return result[name].ok
 
     def reportinfo(self) -> tuple[Path, int | None, str]:
         return self.path, None, self.title

@@ -67,7 +67,7 @@ class Client:
             raise UsageError(f"timeout: expected seconds above 0, or None, got {show(timeout)}")
         self._peers = read_peers(peers)
         self._secret = read_secret(secret_file)
-        self._peers.address(broker)
+        self._peers.address(broker)  # refuses an unknown broker
         if name is not None and not (isinstance(name, str) and NAME.fullmatch(name)):
             raise UsageError(f"{show(name)}: {NAME_RULE}")
         if name in self._peers.addresses:
@@ -132,7 +132,7 @@ class Client:
 
         With `replay=False`, discard them, and any other event that arrives during this call.
         """
-        self._peers.address(broker)
+        self._peers.address(broker)  # refuses an unknown broker
         if not isinstance(replay, bool):
             raise UsageError(f"replay: expected True or False, got {show(replay)}")
         self.disconnect()
@@ -264,6 +264,7 @@ class Client:
                     raise BrokerError(f"{self.broker}: disconnected while requeueing unread events")
 
     async def _synchronize(self) -> None:
+        """Wait until every reachable broker has this client's filters, unless it is offline."""
         self._require_usable()
         async with self._deadline("no answer"):
             while self._dialler and not await self._probe():
@@ -284,9 +285,12 @@ class Client:
             await self._until(lambda: session.echoes[token] or session.link is not link)
         finally:
             versions = session.echoes.pop(token)
-        return len(versions) if len(set(versions)) == 1 and sent == session.state.sent else 0
+        brokers_agree = len(set(versions)) == 1
+        filters_unchanged = sent == session.state.sent
+        return len(versions) if brokers_agree and filters_unchanged else 0
 
     async def _until(self, condition: Callable[[], object]) -> None:
+        """Wait for `condition`. Raises BrokerError if the client is refused or closed first."""
         while not condition():
             self._require_usable()
             self._session.changed.clear()
@@ -298,6 +302,7 @@ class Client:
 
     @asynccontextmanager
     async def _deadline(self, problem: str) -> AsyncIterator[None]:
+        """Limit a block to `timeout` seconds, then raise a BrokerError that names `problem`."""
         try:
             async with asyncio.timeout(self.timeout):
                 yield

@@ -41,6 +41,8 @@ Parser = Callable[[Any], Any]
 
 
 def exactly(kind: type) -> Parser:
+    """Return a parser that accepts `kind` but no subclass of it."""
+
     def parse(value: Any) -> Any:
         if type(value) is not kind:
             raise ValueError(f"expected {kind.__name__}, got {show(value)}")
@@ -53,7 +55,7 @@ text = exactly(str)
 array = exactly(list)
 
 
-def integer(value: Any) -> Any:
+def integer(value: object) -> int:
     if type(value) is not int or not 0 <= value <= MAX_INTEGER:
         raise ValueError(f"expected an integer from 0 to 2**63 - 1, got {show(value)}")
     return value
@@ -63,23 +65,26 @@ def tuple_of(parse: Parser) -> Parser:
     return lambda value: tuple(map(parse, array(value)))
 
 
-def name(value: Any) -> Any:
+def name(value: object) -> Any:
+    """Return the value if it is a valid name. Raises ValueError."""
     if not NAME.fullmatch(text(value)):
         raise ValueError(f"{show(value)}: {NAME_RULE}")
     return value
 
 
-def filter_text(value: Any) -> Any:
+def filter_text(value: object) -> object:
+    """Return the value if it is the text of a valid filter. Raises ValueError."""
     decode_filter(text(value))
     return value
 
 
-def event_text(value: Any) -> Any:
+def event_text(value: object) -> object:
+    """Return the value if it is the text of a valid event. Raises ValueError."""
     validate_event(text(value))
     return value
 
 
-def numbered(value: Any) -> m.Numbered:
+def numbered(value: object) -> m.Numbered:
     subscriber, number = array(value)
     return m.Numbered(name(subscriber), integer(number))
 

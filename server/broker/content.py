@@ -118,6 +118,7 @@ def decode_filter(text: str) -> filters.Filter:
 
 
 def require_size(subject: str, text: str, limit: int) -> None:
+    """Refuse text that is too long. It must be ASCII, so that its length is its size in bytes."""
     if not text.isascii():
         raise UsageError(f"{subject} must be ASCII; use JSON's \\u escapes")
     if len(text) > limit:
@@ -145,5 +146,5 @@ class ContentRules(Rules):
         return filters.matches(decode_filter(f), validated_attributes(e))
 
 
-RULES = ContentRules(PRINTED)  # without frames, which `Link` adds around batches of messages
+RULES = ContentRules(PRINTED)  # without frames, which `link.py` adds around batches of messages
 FAMILY = replace(family(REPAIRED, {}), rules=RULES, notes=False)

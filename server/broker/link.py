@@ -25,8 +25,8 @@ from .backlog import Backlog
 
 FORMAT = "roamcheck-broker/1"
 WINDOW = 16  # unacknowledged frames
-FRAME_MESSAGES = 128
-FRAME_BYTES = 1 << 18  # a frame ends when it reaches either
+FRAME_MESSAGES = 128  # a frame ends when it reaches this or FRAME_BYTES
+FRAME_BYTES = 1 << 18
 HEARTBEAT_SECONDS = 1.0
 MAX_MISSED_HEARTBEATS = 15
 REDIAL_SECONDS = 0.2
@@ -47,16 +47,21 @@ class AcknowledgedLink:
 
     def __init__(self, owner: Endpoint, dialled: str = "") -> None:
         self.owner = owner
-        self.dialled = dialled
+        self.dialled = (
+            dialled  # the broker that this end dials; empty if it accepted the connection
+        )
         self.wire = Connection(self.on_lines, lambda _: self.close(), self.on_reject)
-        self.peer = self.session = self.error = self.dial_failure = ""
+        self.peer = ""  # from the greeting, as is `session`
+        self.session = ""
+        self.error = ""  # why either end refused the other
+        self.dial_failure = ""  # why the socket could not be opened
         self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
         self.line = frames.FRESH
         self.unsent = deque[Any]()
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
         self.requeued = Backlog()  # events that the client has handed back unread
         self.next_slice: asyncio.Handle | None = None
-        self.last_ack = 1
+        self.last_ack = 1  # an acknowledgement names the next frame that is expected
         self.missed_heartbeats = 0
         self.is_flush_scheduled = False
         self.closed = asyncio.Event()
@@ -117,8 +122,9 @@ class AcknowledgedLink:
 
     def acknowledge(self) -> None:
         """Acknowledge the frames that have been handled in full."""
-        if self.last_ack < (number := self.line.expected - len(self.unhandled)):
-            self.last_ack = number
+        first_unhandled = self.line.expected - len(self.unhandled)
+        if self.last_ack < first_unhandled:
+            self.last_ack = first_unhandled
             self.wire.send_line(json_line({"ack": self.last_ack}))
 
     def undelivered(self) -> list[Any]:
@@ -151,6 +157,7 @@ class AcknowledgedLink:
             self.reject(str(error))
 
     def on_record(self, record: Any) -> None:
+        """Handle one parsed line: the greeting first, then frames and acknowledgements."""
         match record:
             case {"format": version, "hello": peer} if not self.allowed and version == FORMAT:
                 self.peer = codec.name(peer)
@@ -169,6 +176,7 @@ class AcknowledgedLink:
                 raise ValueError('expected {"frame": N, "messages": [...]} or {"ack": N}')
 
     def on_frame(self, number: int, batch: Any) -> None:
+        """Queue a frame's messages. Raises ValueError if it is out of order or over a limit."""
         self.line, _, accepted = frames.receive(self.line, Frame(number, batch))
         if accepted is None:
             raise ValueError(f"expected frame {self.line.expected}, got {number}")

@@ -26,12 +26,13 @@ class Probes:
         self.waves: dict[Probe, Wave] = {}
 
     def on_probe(self, sender: str, probe: Probe) -> None:
+        """Start a wave with this broker's version, and pass the probe to the other neighbours."""
         state = self.router.state
         awaited = set[str](greeted(state)) - {sender}
         self.waves[probe] = Wave(sender, awaited, [state.number(probe.subscriber)])
         for neighbour in awaited:
             self.router.send(neighbour, probe)
-        self.stop_awaiting(sender, probe)
+        self.stop_awaiting(sender, probe)  # a leaf answers at once
 
     def on_echo(self, sender: str, echo: Echo) -> None:
         probe = Probe(echo.subscriber, echo.token)
@@ -40,11 +41,13 @@ class Probes:
             self.stop_awaiting(sender, probe)
 
     def link_down(self, peer: str) -> None:
+        """Drop the waves that came from `peer`, and let the others finish without it."""
         self.waves = {probe: wave for probe, wave in self.waves.items() if wave.origin != peer}
         for probe in list(self.waves):
             self.stop_awaiting(peer, probe)
 
     def stop_awaiting(self, peer: str, probe: Probe) -> None:
+        """Count `peer` as answered. After the last answer, echo the versions to the origin."""
         wave = self.waves[probe]
         wave.awaited.discard(peer)
         if not wave.awaited:

@@ -25,7 +25,10 @@ class BrokerRouter:
     def __init__(
         self, name: str, send: Callable[[str, Any], None], warn: Callable[[str], None]
     ) -> None:
-        self.node = BrokerNode(ArrowBroker.fresh(BrokerId(name), (), (), (), None), FAMILY)
+        state = ArrowBroker.fresh(
+            BrokerId(name), neighbours=(), subscribers=(), publishers=(), parent=None
+        )
+        self.node = BrokerNode(state, FAMILY)
         self.send = send
         self.warn = warn
         self.backlogs = defaultdict[str, Backlog](Backlog)
@@ -41,7 +44,7 @@ class BrokerRouter:
         self.node = self.node.link_up(broker)
 
     def join(self, parent: str) -> None:
-        self.apply(*self.node.opened(BrokerId(parent), None))
+        self.apply(*self.node.opened(BrokerId(parent), instead_of=None))
 
     def receive(self, sender: str, message: Message) -> None:
         self.apply(*self.node.handle(sender, message))
@@ -52,7 +55,7 @@ class BrokerRouter:
             self.apply(*self.node.returned(peer, message))
 
     def apply(self, node: BrokerNode, sends: Sends) -> None:
-        """Adopt a handler's result."""
+        """Adopt a handler's result. A message with the placeholder is sent per backlog event."""
         has_changed = node.own is not self.node.own
         self.node = node
         for to, message in sends:
@@ -66,6 +69,7 @@ class BrokerRouter:
             self.move_queues_to_backlogs()
 
     def move_queues_to_backlogs(self) -> None:
+        """Move the node's queued events to the backlogs, leaving the placeholder in each queue."""
         for subscriber, events in self.state.queues:
             backlog = self.backlogs[subscriber]
             had_overflowed = backlog.dropped > 0

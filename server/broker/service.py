@@ -64,6 +64,7 @@ class BrokerService:
         return auth.accept(wire, self.secret)
 
     async def stay_connected(self, parent: str) -> None:
+        """Dial the parent again whenever the link closes. Warn once if it stays unreachable."""
         address = self.peers.address(parent)
         tree = self.peers.tree_digest()
         failures = 0
@@ -87,7 +88,8 @@ class BrokerService:
         self.receivers.add(link)
 
     def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
-        if self.is_stopped:  # accepted just before
+        """Admit a client or a neighbouring broker, replacing any earlier link to it."""
+        if self.is_stopped:  # the connection was accepted just before the server closed
             link.close()
             return
         self.validate_hello(link, hello)
@@ -115,6 +117,7 @@ class BrokerService:
             self.router.add_child(peer)
 
     def validate_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
+        """Raise ValueError unless the greeting fits the peers file. Only a child sends `tree`."""
         if link.dialled:
             if link.peer != link.dialled:
                 raise ValueError(f"expected {link.dialled} at this address, found {link.peer}")
@@ -128,6 +131,7 @@ class BrokerService:
             raise ValueError(f"{link.peer} is the name of a broker")
 
     def on_message(self, link: AcknowledgedLink, message: Any) -> None:
+        """Validate and handle a message, and note for `on_progress` where it caused output."""
         self.receivers.clear()
         if link.is_to_client:
             self.validate_client_message(link, message)
@@ -158,7 +162,8 @@ class BrokerService:
 
     def validate_broker_message(self, link: AcknowledgedLink, message: Any) -> None:
         """Reject a broker's message that the protocol's handlers do not expect."""
-        if isinstance(message, BmigOnce) == (link.peer in greeted(self.router.state)):
+        is_first = link.peer not in greeted(self.router.state)
+        if isinstance(message, BmigOnce) != is_first:
             raise ValueError("expected BmigOnce as a child's first message, and only then")
         for subscriber in codec.named_subscribers(message):
             if subscriber in self.peers.addresses:
@@ -179,7 +184,9 @@ class BrokerService:
         """Handle a broker's message, and disconnect the clients that have attached elsewhere."""
         before = self.router.state
         self.router.receive(link.peer, message)
-        for client, _ in message.turned if isinstance(message, Turn) else ():
+        if not isinstance(message, Turn):
+            return
+        for client, _ in message.turned:
             if before.is_home(client) and not self.router.state.is_home(client):
                 self.links[client].reject(NAME_TAKEN)
 
@@ -197,6 +204,7 @@ class BrokerService:
                 link.acknowledge()
 
     def on_close(self, link: AcknowledgedLink) -> None:
+        """Report the link's error, and return its undelivered messages to the protocol."""
         error = f"{link.peer or link.dialled or 'a new connection'}: {link.error}"
         if link.error not in ("", NAME_TAKEN) and error != self.last_error:  # once, not per redial
             self.last_error = error

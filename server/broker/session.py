@@ -26,7 +26,16 @@ class ClientSession:
     """Runs the checked subscriber, discards duplicates and resends unacknowledged events."""
 
     def __init__(self, name: str, is_durable: bool) -> None:
-        self.state = Subscriber(SubscriberId(name), None, False, (), 0, (), (), ())
+        self.state = Subscriber(
+            SubscriberId(name),
+            broker=None,
+            attached=False,
+            wants=(),
+            sent=0,
+            asked=(),
+            owed=(),
+            received=(),
+        )
         if is_durable:  # continue, with MIG, above the sequence numbers of any earlier process
             self.state = replace(
                 self.state, broker=BrokerId("unknown"), sent=time.time_ns() // 1000
@@ -62,6 +71,7 @@ class ClientSession:
             self.send(message)
 
     def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
+        """Attach to the broker that has greeted, and send what was queued while offline."""
         sent = max(self.state.sent, codec.integer(hello.get("version")))
         self.broker_count = codec.integer(hello.get("brokers"))
         self.link = link
@@ -81,6 +91,7 @@ class ClientSession:
             self.echoes[message.token] = message.versions
 
     def on_event(self, event: EventId) -> None:
+        """Put an event in the inbox, unless it is a duplicate or the client does not want it."""
         identifier = event_id(event)
         if identifier not in self.seen and not self.is_leaving:
             if not self.is_discarding:

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from .parameters import RadioParameters
 
 MIN_LOG_PROBABILITY = -20.0  # below this, a reception is abandoned
+NEGLIGIBLE_ERROR_SINR = 25  # linear; above this, bit errors are ignored
 
 
 class RadioFrame(NamedTuple):
@@ -57,7 +58,7 @@ class RadioChannel:
         self.on_received = on_received
         self.on_transmitted = on_transmitted
         self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, [sender][receiver]
-        self.noise = 10 ** (world.noise / 10)
+        self.noise = 10 ** (world.noise / 10)  # from dBm to mW
         self.sensitivity = 10 ** (world.hears / 10)
         self.queues: list[deque[RadioFrame]] = [deque() for _ in range(nodes)]
         self.attempts = [0] * nodes
@@ -84,15 +85,8 @@ class RadioChannel:
 
     def sense(self, sender: int) -> None:
         """Transmit if the channel is idle; otherwise back off and sense again."""
-        if (
-            sum(
-                [
-                    self.power[transmission.frame.sender][sender]
-                    for transmission in self.transmissions
-                ]
-            )
-            < self.sensitivity
-        ):
+        heard = sum([self.power[other.frame.sender][sender] for other in self.transmissions])
+        if heard < self.sensitivity:
             self.attempts[sender] = 0
             self.schedule(self.world.turns, self.start_transmission, sender)
         else:
@@ -101,6 +95,7 @@ class RadioChannel:
             self.schedule(backoff + self.world.senses, self.sense, sender)
 
     def start_transmission(self, sender: int) -> None:
+        """Put the sender's next frame on the air, for the receivers that can hear its start."""
         self.accumulate_errors()
         frame = self.queues[sender].popleft()
         power = self.power[sender]
@@ -155,7 +150,7 @@ class RadioChannel:
                     else self.noise
                 )
                 sinr = strength[receiver] / interference
-                if sinr > 25:  # the bit error rate is negligible
+                if sinr > NEGLIGIBLE_ERROR_SINR:
                     continue
                 log_probability += bits * log1p(-bit_error_rate(sinr, self.world))
                 if log_probability > MIN_LOG_PROBABILITY:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import count
@@ -12,7 +12,7 @@ from types import ModuleType
 from typing import Any
 
 from roamcheck.spec.aodv import CAREFUL, Careful
-from roamcheck.spec.messages import FilterId, PublisherId, SubscriberId
+from roamcheck.spec.messages import BrokerId, FilterId, PublisherId, SubscriberId
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, PublisherNode, SubscriberNode, family
 from roamcheck.spec.readings import Readings
@@ -71,7 +71,8 @@ class Experiment:
         self.world = world
         self.now = 0.0
         self.sequence = count()
-        self.queue: list[Any] = []
+        # A heap of (time, sequence number, callback, arguments).
+        self.queue: list[tuple[float, int, Callable[..., None], tuple[object, ...]]] = []
         self.rng = rng = Random(f"{seed}")
         brokers = [f"b{n + 1}" for n in range(configuration.brokers)]
         subscribers = [f"s{n + 1}" for n in range(configuration.subscribers)]
@@ -92,29 +93,45 @@ class Experiment:
             shared = family(protocol, events, subscribers, publishers, readings, algorithms)  # type: ignore[arg-type]
             fresh = KNOWN_PROTOCOLS[protocol].broker.fresh
             for b in brokers:
-                state = fresh(b, (), (), (), None)  # type: ignore[arg-type]
+                state = fresh(
+                    BrokerId(b), neighbours=(), subscribers=(), publishers=(), parent=None
+                )
                 self.motes[b] = BrokerMote(b, BrokerNode(state, shared), self, readings)
             for s in subscribers:
-                client = Subscriber(SubscriberId(s), None, False, FILTERS, 0, FILTERS, (), ())
+                client = Subscriber(
+                    SubscriberId(s),
+                    broker=None,
+                    attached=False,
+                    wants=FILTERS,
+                    sent=0,
+                    asked=FILTERS,
+                    owed=(),
+                    received=(),
+                )
                 self.motes[s] = ClientMote(s, SubscriberNode(client, shared), self)
             for p in publishers:
-                publisher = Publisher(PublisherId(p), None, False, ())
+                publisher = Publisher(PublisherId(p), broker=None, attached=False, published=())
                 self.motes[p] = ClientMote(p, PublisherNode(publisher, shared), self)
         self.mobility = RandomWaypoint(len(self.names), configuration.side, world, rng)
         self.radio = RadioChannel(
-            len(self.names), world, rng, self.schedule, self.on_received, self.on_transmitted
+            len(self.names),
+            world,
+            rng,
+            schedule=self.schedule,
+            on_received=self.on_received,
+            on_transmitted=self.on_transmitted,
         )
         self.join_threshold = 10 ** (world.joins / 10)
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
         self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
         self.published_at: dict[str, float] = {}
-        self.duplicate_count = 0
         self.looping_events = set[str]()
         self.duplicates: list[tuple[str, str]] = []  # (event, subscriber)
         self.history: list[Attachment] = []
         self.move_nodes()
-        for b in brokers * (protocol != "aodv"):
-            self.schedule(rng.uniform(0, world.period), self.motes[b].update_timer)  # type: ignore[attr-defined]
+        for mote in self.motes.values():
+            if isinstance(mote, BrokerMote):
+                self.schedule(rng.uniform(0, world.period), mote.update_timer)
         for p in publishers:
             phase = rng.uniform(0, 1)
             for n in range(int(world.publishes)):
@@ -135,25 +152,25 @@ class Experiment:
         samples = [pair for delivered in self.deliveries.values() for pair in delivered.values()]
         subscribers = len(self.deliveries)
         possible = len(self.published_at) * subscribers  # every subscriber has every filter
+        received = sum(
+            len(self.expected[s] & delivered.keys()) for s, delivered in self.deliveries.items()
+        )
         return Metrics(
-            sum(map(len, self.expected.values())) / subscribers,
-            sum(
-                len(self.expected[s] & delivered.keys()) for s, delivered in self.deliveries.items()
-            )
-            / subscribers,
-            sum(hops for hops, _ in samples) / max(1, len(samples)),
-            sum(delay for _, delay in samples) / max(1, len(samples)),
-            sum(self.radio.sent) / len(self.names),
-            sum(self.motes[s].migrations for s in self.deliveries) / subscribers,
-            self.duplicate_count / subscribers,
-            len(self.looping_events),
+            to_receive=sum(map(len, self.expected.values())) / subscribers,
+            received=received / subscribers,
+            hops=sum(hops for hops, _ in samples) / max(1, len(samples)),
+            delay=sum(delay for _, delay in samples) / max(1, len(samples)),
+            sent=sum(self.radio.sent) / len(self.names),
+            migrations=sum(self.motes[s].migrations for s in self.deliveries) / subscribers,
+            twice=len(self.duplicates) / subscribers,
+            rounds=len(self.looping_events),
             max_hops=max((hops for hops, _ in samples), default=0),
             overall_rate=len(samples) / possible if possible else 1.0,
         )
 
     # ---- Events ----------------------------------------------------------------------------------
 
-    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+    def schedule(self, seconds: float, callback: Callable[..., None], *arguments: object) -> None:
         """Call `callback` after a delay in simulated time."""
         heappush(self.queue, (self.now + seconds, next(self.sequence), callback, arguments))
 
@@ -192,7 +209,6 @@ class Experiment:
 
     def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
         if event in self.deliveries[subscriber]:
-            self.duplicate_count += 1
             self.duplicates.append((event, subscriber))
         self.deliveries[subscriber].setdefault(event, (hops, self.now - self.published_at[event]))
 
@@ -201,20 +217,24 @@ class Experiment:
 
     def delivery_failures(self) -> list[DeliveryFailure]:
         """Return the lost and the duplicated events, in order of publication."""
-        missing = [
-            (e, s)
-            for s, expected in self.expected.items()
-            for e in expected - self.deliveries[s].keys()
+        lost = [
+            (event, subscriber)
+            for subscriber, expected in self.expected.items()
+            for event in expected - self.deliveries[subscriber].keys()
         ]
-        failures = [(pair, False) for pair in missing] + [
-            (pair, True) for pair in set(self.duplicates)
+        failures = [
+            DeliveryFailure(
+                event=event,
+                publisher=event.partition("-")[0],  # events are named as in p1-17
+                subscriber=subscriber,
+                published_at=self.published_at[event],
+                is_duplicate=is_duplicate,
+            )
+            for pairs, is_duplicate in ((lost, False), (set(self.duplicates), True))
+            for event, subscriber in pairs
         ]
-        events = [
-            DeliveryFailure(e, e.partition("-")[0], s, self.published_at[e], twice)
-            for (e, s), twice in failures
-        ]
-        return sorted(events, key=lambda failure: (failure.published_at, failure.subscriber))
+        return sorted(failures, key=lambda failure: (failure.published_at, failure.subscriber))
 
     def record_hops(self, event: str, hops: int) -> None:
-        if hops > len(self.names):
+        if hops > len(self.names):  # so it has visited some node twice
             self.looping_events.add(event)

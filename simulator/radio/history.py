@@ -48,16 +48,13 @@ def failure_scenario(
     first = max(0, position - before)
     start = moves[first].time if first < len(moves) else failure.published_at
     parents = {entry.node: entry.to for entry in history if entry.time < start}
-    home = {entry.node: entry.to for entry in history if entry.time <= failure.published_at}.get(
-        failure.publisher
-    )
+    at_publication = {e.node: e.to for e in history if e.time <= failure.published_at}
+    home = at_publication.get(failure.publisher)
     hops = {b: parents.get(b) for b in brokers}
     if home is None or any(leader(hops, b) is None for b in brokers):
         return None
     timeline = [*moves[first:position], None, *moves[position : position + after]]
-    listed = tuple(
-        sequenced([*as_moves(timeline, {**hops}, parents.get(failure.subscriber), failure)])
-    )
+    unordered = [*as_moves(timeline, {**hops}, parents.get(failure.subscriber), failure)]
     problem = "is duplicated for" if failure.is_duplicate else "is lost for"
     f1 = parse_filter({"topic": "news"})
     return Scenario(
@@ -70,7 +67,7 @@ def failure_scenario(
         subscribers=(Subscriber(failure.subscriber, parents.get(failure.subscriber), ("f1",)),),
         publishers=(Publisher(failure.publisher, home),),
         events=(Event("e1", failure.publisher, (("topic", "news"),)),),
-        moves=listed,
+        moves=tuple(sequenced(unordered)),
     )
 
 
@@ -100,15 +97,15 @@ def as_moves(
             yield Move("", "attach", subscriber=entry.node, to=entry.to)
             home = entry.to
         else:
-            b = entry.node
-            to = entry.to
-            hop = hops[entry.node]
-            hops[b] = to
-            if to is None:
-                if hop is not None:
-                    yield Move("", "link-down", link=(b, hop))
-            elif hops[to] != b:  # otherwise this is the automatic reversal after a merge
-                yield Move("", "merge" if hop is None else "migrate", broker=b, to=to)
+            broker = entry.node
+            old_hop = hops[broker]
+            hops[broker] = entry.to
+            if entry.to is None:
+                if old_hop is not None:
+                    yield Move("", "link-down", link=(broker, old_hop))
+            elif hops[entry.to] != broker:  # otherwise this is the automatic reversal after a merge
+                kind = "merge" if old_hop is None else "migrate"
+                yield Move("", kind, broker=broker, to=entry.to)
 
 
 def sequenced(moves: list[Move]) -> Iterator[Move]:

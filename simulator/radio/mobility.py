@@ -36,9 +36,8 @@ class RandomWaypoint:
                 if distance > remaining:
                     x, y = x + (gx - x) * remaining / distance, y + (gy - y) * remaining / distance
                     break
-                x = gx
-                y = gy
-                remaining = remaining - distance
+                x, y = gx, gy
+                remaining -= distance
                 self.waypoints[k] = self.random_point()
             self.positions[k] = x, y
 

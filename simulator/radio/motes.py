@@ -9,6 +9,7 @@ also lists the sender's neighbours, so a node detects that it was dropped.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from dataclasses import replace
 from itertools import count
 from random import Random
@@ -35,7 +36,7 @@ class MoteEnvironment(Protocol):
     now: float
     rng: Random
 
-    def schedule(self, seconds: float, callback: Any, *arguments: Any) -> None:
+    def schedule(self, seconds: float, callback: Callable[..., None], *arguments: object) -> None:
         """Call `callback` after a delay in simulated time."""
 
     def send(self, name: str, to: str | None, payload: Any) -> None:
@@ -70,6 +71,9 @@ class Mote:
         self.last_received = dict[str, int]()
         self.link_epochs: dict[str, float] = {}  # when its links were opened
         self.migrations = 0
+        self.wants_acks = True
+        self.joined_at = 0.0  # when it joined its next hop or, as a client, its broker
+        self.last_heard = 0.0  # the latest beacon of that node
         self.silence_timeout = env.world.misses * env.world.period
 
     # ---- Messages --------------------------------------------------------------------------------
@@ -102,8 +106,6 @@ class Mote:
         if len(queue) == 1:
             self.send_first(to)
 
-    wants_acks = True
-
     def needs_ack(self, message: Any) -> bool:
         """Return whether the receiver of `message` acknowledges it."""
         return bool(self.env.world.replay_acks) or not isinstance(message, Rep)
@@ -115,16 +117,14 @@ class Mote:
 
     def on_transmitted(self, to: str, payload: Any) -> None:
         """Start the acknowledgement timer, or go on to the next message if none is expected."""
-        if (
-            isinstance(payload, Data)
-            and self.unacknowledged.get(to)
-            and self.unacknowledged[to][0] is payload
-        ):
-            if not (self.wants_acks and self.needs_ack(payload.message)):
-                self.send_next(to)
-            else:
-                timeout = self.env.rng.uniform(0.5, 1.5) * self.env.world.patience
-                self.env.schedule(timeout, self.on_ack_timeout, to, payload, self.attempts[to])
+        queue = self.unacknowledged.get(to)
+        if not (isinstance(payload, Data) and queue and queue[0] is payload):
+            return
+        if self.wants_acks and self.needs_ack(payload.message):
+            timeout = self.env.rng.uniform(0.5, 1.5) * self.env.world.patience
+            self.env.schedule(timeout, self.on_ack_timeout, to, payload, self.attempts[to])
+        else:
+            self.send_next(to)
 
     def send_next(self, to: str) -> None:
         """Drop the first queued message, and transmit the next."""
@@ -186,8 +186,6 @@ class Mote:
         is_known = self.name in payload.neighbours or self.unacknowledged.get(other)
         return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
 
-    joined_at = last_heard = 0.0  # both refer to the next hop, or a client's broker
-
     def keeps_next_hop(self, hop: str | None, sender: str) -> bool:
         """Return whether to ignore another broker's beacon, as the next hop was heard recently.
 
@@ -221,7 +219,7 @@ class BrokerMote(Mote):
         self, name: str, node: BrokerNode, env: MoteEnvironment, readings: Readings
     ) -> None:
         super().__init__(name, node, env)
-        member = Member(name, name, None, 0)  # type: ignore[arg-type]
+        member = Member(name, leader=name, hop=None, newest=0)  # type: ignore[arg-type]
         self.station = Station(member, env.world.misses, readings, hears=(BROADCAST,))
         self.timer = ""
 
@@ -264,6 +262,7 @@ class BrokerMote(Mote):
         self.env.send(self.name, None, Beacon(beat, hop, neighbours))
 
     def on_beacon(self, sender: str, payload: Beacon) -> None:
+        """Drop the link to a neighbour that has left, and pass its heartbeat to the overlay."""
         next_hop = self.station.member.hop
         if sender == next_hop and self.is_dropped_by(sender, payload):
             self.disconnect(sender)
@@ -295,19 +294,21 @@ class ClientMote(Mote):
 
     def __init__(self, name: str, node: Party[Any], env: MoteEnvironment) -> None:
         super().__init__(name, node, env)
-        self.member = Member(name, name, None, 0)  # type: ignore[arg-type]
+        self.member = Member(name, leader=name, hop=None, newest=0)  # type: ignore[arg-type]
         self.wants_acks = isinstance(node, SubscriberNode) or bool(env.world.publisher_acks)
         self.last_beacon = 0.0  # when it last accepted a heartbeat
         self.buffered: list[str] = []  # events published while detached
 
     def on_beacon(self, sender: str, payload: Beacon) -> None:
+        """Follow a heartbeat that is better, newer or ends a silence, and attach to its sender."""
         member = self.member
         beat = payload.beat
         if self.keeps_next_hop(member.hop, sender):
             return
         better = member.hop is None or member.prefers(beat)
         silent = self.env.now - self.last_beacon > self.silence_timeout
-        if not (better or silent or (beat.leader == member.leader and beat.round > member.newest)):
+        newer = beat.leader == member.leader and beat.round > member.newest
+        if not (better or silent or newer):
             return
         self.member = member.follows(beat, sender)  # type: ignore[arg-type]
         self.last_beacon = self.env.now
@@ -317,7 +318,8 @@ class ClientMote(Mote):
             previous = member.hop
             if previous is not None and self.node.linked(previous):
                 self.disconnect(previous)
-            self.migrations += sender != previous
+            if sender != previous:
+                self.migrations += 1
             self.joined_at = self.last_heard = self.link_epochs[sender] = self.env.now
             self.env.record_attachment(self.name, sender)
             declines_replay = self.node.family.rules.readings.replay == "unwanted"

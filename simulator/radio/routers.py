@@ -20,7 +20,7 @@ class RouterMote(Mote):
     ) -> None:
         super().__init__(name, RfcRouter(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
         self.recipients = recipients
-        self.timers = dict[str, int]()
+        self.timers = dict[str, int]()  # the generation of each running timer
 
     def handle(self, event: str, *arguments: Any) -> None:
         before = self.node

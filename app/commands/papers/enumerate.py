@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.results import save_traces
+from roamcheck.app.commands.results import save_traces, trace_folder
 from roamcheck.app.options import (
     CheckOptions,
     EnumerationOptions,
+    add_options,
     load_target,
     refuse,
     reject_options,
@@ -146,9 +147,8 @@ def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
         ),
         click.option("--yes", is_flag=True, help=f"Allow more than {MAX_CANDIDATES:,} candidates."),
     ]
-    for option in reversed(options):
-        command = option(command)
-    return command
+    decorated: Callable[..., Any] = add_options(tuple(options))(command)
+    return decorated
 
 
 def reject_enumeration_bounds(*used: str) -> None:
@@ -179,6 +179,7 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
         if 0 in values[name]:
             raise BoundsError(f"--{name} 0: must be at least 1")
     largest = {name: values[name][-1] for name in SIZES}
+    # Symmetry reduction permutes the nodes, filters and events of each kind, and the moves.
     renamings = prod(
         map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
     )
@@ -189,11 +190,11 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
             f" {MAX_CANDIDATES:,} renamings per scenario; use a smaller value"
         )
     return Bounds(
-        sizes,
-        tuple(sorted({KINDS.index(kind_name) for kind_name in kinds})),
-        options["leaders"] == "each",
-        not options["unordered"],
-        heartbeats,
+        sizes=sizes,
+        kinds=tuple(sorted({KINDS.index(kind_name) for kind_name in kinds})),
+        rooted=options["leaders"] == "each",
+        ordered=not options["unordered"],
+        heartbeats=heartbeats,
     )
 
 
@@ -233,17 +234,16 @@ def scenario_title(candidate: Candidate) -> str:
     )
     if candidate.radio is not None:
         overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
-    clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)] + [
-        f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)
-    ]
-    units = [_format_move(kind, x, y) for kind, x, y in candidate.moves] + [
-        f"publish e{e + 1}" for e in range(candidate.size.events)
-    ]
+    clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)]
+    clients += [f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)]
+    units = [_format_move(kind, x, y) for kind, x, y in candidate.moves]
+    units += [f"publish e{e + 1}" for e in range(candidate.size.events)]
     order = [f"{units[i]} before {units[j]}" for i, j in candidate.before]
     return "; ".join(filter(None, (overlay, " ".join(clients), ", ".join(units), *order)))
 
 
 def _format_move(kind: int, x: int, y: int) -> str:
+    """Describe a move of the node with index `x` to the broker `y`, or of the link between them."""
     name = KINDS[kind]
     if name == "client-move":
         return f"s{x + 1} to b{y + 1}"
@@ -331,10 +331,9 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
     code = run_enumeration(show, options)
     if count:
         where = f", written to {out}" if out is not None else ""
-        report.warn(
-            f"{'interrupted after ' if code is ExitCode.INTERRUPTED else ''}{count:,}"
-            f" scenario{'' if count == 1 else 's'}{where}, {monotonic() - start_time:.1f} s"
-        )
+        prefix = "interrupted after " if code is ExitCode.INTERRUPTED else ""
+        noun = "scenario" if count == 1 else "scenarios"
+        report.warn(f"{prefix}{count:,} {noun}{where}, {monotonic() - start_time:.1f} s")
     sys.exit(ExitCode.HOLDS if code is None else code)
 
 
@@ -350,18 +349,18 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     start_time = monotonic()
     summary = batch.BatchSummary()
     written: dict[Cause, Path] = {}
-    folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
+    folder = trace_folder(traces, lines)
 
     def explore() -> int:
         if folder is not None:
             require_writable_folder(Path(folder))
         task = batch.BatchOptions(
-            partial(to_config, options=options),
-            options["mutant"],
-            options["max_states"],
-            options["max_depth"],
-            not options["no_reduction"],
-            int(options["fingerprint_bits"]),
+            configure=partial(to_config, options=options),
+            mutant=options["mutant"],
+            max_states=options["max_states"],
+            max_depth=options["max_depth"],
+            reduce=not options["no_reduction"],
+            fingerprint_bits=int(options["fingerprint_bits"]),
         )
         for result in batch.check_scenarios(generate_scenarios(options), task, options["workers"]):
             summary.add(result)
@@ -400,7 +399,9 @@ def write_examples(
     traces = TraceFolder(Path(folder))
     saved = dict[str, dict[str, Path]]()
     paths = {}
-    limits = EngineOptions(options["max_states"], options["max_depth"], reduce=False)
+    limits = EngineOptions(
+        max_states=options["max_states"], max_depth=options["max_depth"], reduce=False
+    )
     for cause, example in summary.ranked_causes():
         name = example.scenario.name
         if name not in saved:

@@ -12,10 +12,17 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.sweep import SPARK_OPTIONS, add_options, require_pyarrow
+from roamcheck.app.commands.sweep import SPARK_OPTIONS, require_pyarrow
 from roamcheck.app.commands.sweep_report import local_folder, spark_properties
 from roamcheck.app.figures import write_figures
-from roamcheck.app.options import SEED, common_options, parse_assignments, refuse, warn_unused
+from roamcheck.app.options import (
+    SEED,
+    add_options,
+    common_options,
+    parse_assignments,
+    refuse,
+    warn_unused,
+)
 from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.sweeps import grid
 from roamcheck.checker.verdicts.verdict import ExitCode
@@ -32,6 +39,9 @@ from .radio_simulation import (
 )
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
     from roamcheck.checker.sweeps.jobs import Job
     from roamcheck.checker.sweeps.storage import Store
 
@@ -177,9 +187,8 @@ def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mappi
     groups: dict[Cell, list[Mapping[str, Any]]] = {}
     for record in records:
         point = record["set"]
-        groups.setdefault((point["configuration"], point["speed"], point["protocol"]), []).append(
-            record
-        )
+        cell = point["configuration"], point["speed"], point["protocol"]
+        groups.setdefault(cell, []).append(record)
     return groups
 
 
@@ -188,11 +197,10 @@ def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
     rows: list[MetricsRow] = []
     previous = None
     order = list(CONFIGURATIONS)
-    groups = sorted(
-        group_by_cell(records).items(),
-        key=lambda entry: (order.index(entry[0][0]), float(entry[0][1])),
-    )
-    for (name, speed, protocol), runs in groups:
+    groups = group_by_cell(records)
+    cells = sorted(groups, key=lambda cell: (order.index(cell[0]), float(cell[1])))
+    for name, speed, protocol in cells:
+        runs = groups[name, speed, protocol]
         label = f"{name}, {speed} m/s"
         rows.append(([label if label != previous else "", protocol], medians(runs)))
         previous = label
@@ -215,9 +223,7 @@ FIGURES = (  # file name, metric, axis label, and whether the axis is logarithmi
 
 
 def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Path]:
-    """Draw the papers' figures 5 to 9 and return their paths. Raises FileError,
-    EngineSetupError.
-    """
+    """Draw figures 5 to 9 and return their paths. Raises FileError, EngineSetupError."""
     builders = {
         name: partial(plot_metric, records, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES
@@ -228,49 +234,32 @@ def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Pat
 
 def plot_metric(
     records: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic: bool
-) -> Any:
+) -> Figure:
     """Plot a metric's medians and quartiles, one panel per speed. Published values are dashed."""
     from matplotlib.figure import Figure
 
     groups = group_by_cell(records)
-    names = [name for name in CONFIGURATIONS if any(name == entry[0] for entry in groups)]
-    speeds = sorted({entry[1] for entry in groups}, key=float)
-    protocols = list(dict.fromkeys(entry[2] for entry in groups))
+    present = {name for name, _, _ in groups}
+    names = [name for name in CONFIGURATIONS if name in present]
+    speeds = sorted({speed for _, speed, _ in groups}, key=float)
+    protocols = list(dict.fromkeys(protocol for _, _, protocol in groups))
     plot = Figure(figsize=(2.4 * len(speeds) + 1, 3))
     panels = plot.subplots(1, len(speeds), sharey=True, squeeze=False)[0]
     for axes, speed in zip(panels, speeds, strict=True):
         for number, protocol in enumerate(protocols):
-            series = [
-                (x, groups[name, speed, protocol])
+            offset = 0.08 * (number - (len(protocols) - 1) / 2)  # keeps the error bars apart
+            samples = {
+                x + offset: [run[key] for run in groups[name, speed, protocol]]
                 for x, name in enumerate(names)
                 if (name, speed, protocol) in groups
-            ]
-            spread = [quartiles([run[key] for run in runs]) for _, runs in series]
-            positions = [x + 0.08 * (number - (len(protocols) - 1) / 2) for x, _ in series]
-            errors = [
-                [entry[1] - entry[0] for entry in spread],
-                [entry[2] - entry[1] for entry in spread],
-            ]
-            axes.errorbar(
-                positions,
-                [entry[1] for entry in spread],
-                yerr=errors,
-                color=f"C{number}",
-                marker="o",
-                markersize=3,
-                capsize=2,
-                linewidth=1,
-                label=protocol,
-            )
-            published = [
-                (x, published_metrics(name, speed, protocol)) for x, name in enumerate(names)
-            ]
-            if protocol in ("mft-pubsub", "aodv") and all(
-                entry and key in entry for _, entry in published
-            ):
+            }
+            plot_quartiles(axes, samples, colour=f"C{number}", label=protocol)
+            published = [published_metrics(name, speed, protocol) for name in names]
+            values = [entry[key] for entry in published if entry and key in entry]
+            if protocol in ("mft-pubsub", "aodv") and len(values) == len(names):
                 axes.plot(
-                    [x for x, _ in published],
-                    [entry[key] for _, entry in published if entry],
+                    range(len(names)),
+                    values,
                     color=f"C{number}",
                     linestyle="--",
                     linewidth=1,
@@ -285,6 +274,26 @@ def plot_metric(
     panels[0].set_ylabel(label)
     panels[-1].legend(loc="upper left", bbox_to_anchor=(1.02, 1), frameon=False)
     return plot
+
+
+def plot_quartiles(
+    axes: Axes, samples: Mapping[float, Sequence[float]], colour: str, label: str
+) -> None:
+    """Plot the median of the sample at each position, with an error bar between its quartiles."""
+    spread = [quartiles(values) for values in samples.values()]
+    below = [median - low for low, median, _ in spread]
+    above = [high - median for _, median, high in spread]
+    axes.errorbar(
+        [*samples],
+        [median for _, median, _ in spread],
+        yerr=[below, above],
+        color=colour,
+        marker="o",
+        markersize=3,
+        capsize=2,
+        linewidth=1,
+        label=label,
+    )
 
 
 def quartiles(values: Sequence[float]) -> tuple[float, float, float]:

@@ -46,22 +46,27 @@ class Evaluation:
         protocol, _, readings = point["protocol"].partition(" ")
         overrides = {} if protocol == "aodv" else self.reading
         return parse_config(
-            point["configuration"], point["speed"], protocol, readings, overrides, self.params
+            point["configuration"],
+            speed=point["speed"],
+            protocol=protocol,
+            readings=readings,
+            reading=overrides,
+            overrides=self.params,
         )
 
     def jobs(self, points: Sequence[Point]) -> Iterator[Job]:
         """Yield a job for each distinct point. Raises UsageError for an invalid one."""
         by_key = {signature(point, self.params, self.reading): point for point in points}
         for number, (key, point) in enumerate(by_key.items()):
-            self.config_at(point)
+            self.config_at(point)  # refuses an invalid point before any job runs
             seed = int(point["seed"])
             if seed.bit_length() > 63:
                 raise UsageError(f"a seed must be below 2**63, got {seed}")
-            yield Job(key, number, point, seed, RUN_SECONDS)
+            yield Job(key=key, number=number, payload=point, seed=seed, cost=RUN_SECONDS)
 
     def __call__(self, job: Job) -> Row:
         point = job.payload
-        config = self.config_at(job.payload)
+        config = self.config_at(point)
         record = run_record(config, int(point["seed"]))
         return {
             "configuration": config.configuration,

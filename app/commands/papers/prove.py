@@ -190,11 +190,12 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
         f"{seconds:.1f} s in total\n\n`proved` means: for runs of any length, within the scope"
         " below"
     )
-    for name, scope in {local: (*SCOPE, LINK_ASSUMPTION), **link_scopes}.items():
-        if name and (name == local or name in attempted):
-            report.say(f"scope of {name}:")
-            for line in scope:
-                report.say(f"  {line}")
+    scopes: dict[str, Sequence[str]] = {local: (*SCOPE, LINK_ASSUMPTION)} if local else {}
+    scopes |= {name: scope for name, scope in link_scopes.items() if name in attempted}
+    for name, scope in scopes.items():
+        report.say(f"scope of {name}:")
+        for line in scope:
+            report.say(f"  {line}")
     for name in attempted:
         report.say(f"{name} is strengthened by:")
         for line in ALL_STRENGTHENINGS[name]:

@@ -115,7 +115,8 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
     label = label or "printed"
     if label not in NAMED_SETS:
         raise UsageError(f"no set of readings is called {label!r}; choose from printed, amended")
-    readings = named_set(label, True).with_values({**PROTOCOLS[protocol].printed(), **overrides})
+    readings = named_set(label, by_messages=True)
+    readings = readings.with_values({**PROTOCOLS[protocol].printed(), **overrides})
     if readings.removed:
         raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
     if readings.replay == SINCE_TIMESTAMP:
@@ -153,11 +154,22 @@ def parse_config(
     world, aodv_options = parse_parameters({"speed": speed, **overrides}, protocol)
     if protocol != "aodv":
         return ExperimentConfig(
-            name, protocol, parse_readings(protocol, readings, reading), world, aodv_options, mutant
+            configuration=name,
+            protocol=protocol,
+            readings=parse_readings(protocol, readings, reading),
+            world=world,
+            aodv_options=aodv_options,
+            mutant=mutant,
         )
     if mutant or reading or readings:
         raise UsageError("aodv has no readings or mutants; use --set, for example --set keeps=0")
-    return ExperimentConfig(name, protocol, PRINTED, world, aodv_options)
+    return ExperimentConfig(
+        configuration=name,
+        protocol=protocol,
+        readings=PRINTED,
+        world=world,
+        aodv_options=aodv_options,
+    )
 
 
 def run_experiment(
@@ -166,12 +178,12 @@ def run_experiment(
     """Simulate one run to its end, passing the simulated time to `progress`."""
     run = Experiment(
         CONFIGURATIONS[config.configuration],
-        config.protocol,
-        config.readings,
-        config.world,
-        seed,
-        None if config.mutant is None else apply(config.mutant),
-        config.aodv_options,
+        protocol=config.protocol,
+        readings=config.readings,
+        world=config.world,
+        seed=seed,
+        algorithms=None if config.mutant is None else apply(config.mutant),
+        careful=config.aodv_options,
     )
     while run.advance(10.0):
         progress(run.now)
@@ -224,7 +236,8 @@ def simulate_radio(
     lines.close()
     if records and not lines.quiet:
         print_runs(config, speed, records)
-        report.say("\n".join(notes)) if notes else None
+        if notes:
+            report.say("\n".join(notes))
     if len(records) < runs:
         report.warn("interrupted; these runs were finished")
         return ExitCode.INTERRUPTED
@@ -250,7 +263,7 @@ def diagnose(
     brokers = [name for name in run.names if name.startswith("b")]
     for failure in run.delivery_failures()[:MAX_FAILURES]:
         for before, after in MOVE_WINDOWS:
-            scenario = failure_scenario(failure, brokers, run.history, before, after)
+            scenario = failure_scenario(failure, brokers, run.history, before=before, after=after)
             if scenario is None:
                 continue
             prop = "no-duplicate" if failure.is_duplicate else "delivered"

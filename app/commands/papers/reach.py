@@ -8,6 +8,7 @@ from pathlib import Path
 from time import monotonic
 
 from roamcheck.app import report
+from roamcheck.app.commands.results import trace_folder
 from roamcheck.app.options import SearchOptions, refuse, require_z3, to_config, warn_unused
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.pubsub.scenario_files import load_scenario
@@ -31,7 +32,7 @@ def reach_all(
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
     """
     lines = report.JsonLines(json_to)
-    folder = traces if traces is not None else (None if lines.quiet else "roamcheck-traces")
+    folder = trace_folder(traces, lines)
     if lines.quiet and tell != "none":
         warn_unused(["tell"], "with --json -")
     codes: list[ExitCode] = []

@@ -50,7 +50,7 @@ BOUNDS += " unordered where"
 SAMPLING, SPARK = "seeds seed strategy examples steps", "master conf partitions"
 COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
 SESSION = f"{CHECKER}.spark.session.spark_session"
-ENUMERATOR = {f"{CHECKER}.pubsub.enumeration.generator.estimate": f"{BOUNDS} yes"}
+ENUMERATOR = {f"{CHECKER}.explorer.enumeration.generator.estimate": f"{BOUNDS} yes"}
 ENUMERATE = "--enumerate --brokers 2 --moves 0"
 SHORT = "--set lasts=10 --set publishes=8"
 TUNING = "workers no-reduction without fingerprint-bits max-memory debug"
@@ -117,10 +117,10 @@ FORMS = [
         reaches={
             **ENUMERATOR,
             f"{CHECKER}.pubsub.config.make_config": CONFIG,
-            f"{CHECKER}.pubsub.enumeration.batch.BatchOptions": (
+            f"{CHECKER}.explorer.enumeration.batch.BatchOptions": (
                 "no-reduction without fingerprint-bits"
             ),
-            f"{CHECKER}.pubsub.enumeration.batch.check_scenarios": "workers",
+            f"{CHECKER}.explorer.enumeration.batch.check_scenarios": "workers",
         },
         needs={"--radio silent --losses 1": "traces", **CONSISTENT},
         slow=True,
@@ -140,7 +140,7 @@ FORMS = [
         refused="strategy steps compare mutant no-targets database generate set periods",
         warned="property brokers subscribers budget",
         reaches={
-            f"{CHECKER}.pubsub.reach.search.reach": f"{SCENARIO_ONLY} world losses examples seed"
+            f"{CHECKER}.explorer.reach.query.reach": f"{SCENARIO_ONLY} world losses examples seed"
         },
         needs=LOSSY,
         values="--seconds 0.000001",
@@ -156,14 +156,14 @@ FORMS = [
     Form(
         f"simulate C2 --runs 1 {SHORT}",
         refused=f"{ASSUMPTIONS} world losses property latency finds-out moves loss seconds traces",
-        reaches={f"{COMMAND}.radio_simulation.Experiment": "readings reading mutant"},
+        reaches={f"{COMMAND}.papers.radio_simulation.Experiment": "readings reading mutant"},
         values="--set period=2",
         slow=True,
     ),
     Form(
         f"evaluate C2 --speeds 2 --protocols mft-pubsub --seeds 1 --master none --out out {SHORT}",
         reaches={
-            f"{COMMAND}.radio_simulation.Experiment": "reading",
+            f"{COMMAND}.papers.radio_simulation.Experiment": "reading",
             SESSION: "master conf",
             f"{CHECKER}.sweeps.local_store.LocalStore.prepare": "resume",
         },
@@ -250,9 +250,7 @@ FORMS = [
     Form(
         "prove simple-routing --property well-formed",
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored",
-        reaches={
-            f"{CHECKER}.pubsub.proofs.prover.Prover.prove": "reading readings property mutant"
-        },
+        reaches={f"{CHECKER}.proofs.prover.Prover.prove": "reading readings property mutant"},
         slow=True,
     ),
     Form(

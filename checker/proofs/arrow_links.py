@@ -9,7 +9,7 @@ string with one letter per message (`message_letter`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache, partial
 from itertools import combinations_with_replacement, product
 from types import ModuleType
@@ -107,8 +107,9 @@ def link_end(i: ArrowBroker, z: BrokerId) -> LinkEnd:
     """Abstract broker `i` on its link to neighbour `z`: whether it routes to subscriber s1 over
     that link, has any next hop or sequence number for s1, and its role on the link.
     """
+    hop = i.direction(S1)
     return LinkEnd(
-        i.direction(S1) == z, i.direction(S1) is not None, bool(i.number(S1) > 0), i.role(z)
+        points=hop == z, heard=hop is not None, knows=bool(i.number(S1) > 0), role=i.role(z)
     )
 
 
@@ -121,11 +122,13 @@ def message_letter(m: Message) -> str:
     """
     match m:
         case Turn():
-            return "T" if reversal(m, S1, False) else ""
+            return "T" if reversal(m, S1, from_joiner=False) else ""
         case BmigOnce(_, others):
-            return "C" if reversal(m, S1, True) else "O" if any(s == S1 for s, _ in others) else "-"
+            if reversal(m, S1, from_joiner=True):
+                return "C"
+            return "O" if any(s == S1 for s, _ in others) else "-"
         case BsubClaim() | SubSince() | UnsSince() if m.subscriber == S1:
-            return "c" if reversal(m, S1, True) else "d"
+            return "c" if reversal(m, S1, from_joiner=True) else "d"
     return ""
 
 
@@ -147,10 +150,11 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
         return "BMIG is the first message on a link, and the only one"
     if host.role is None and (to_joiner or host.points):
         return "until BMIG arrives the host sends nothing, and does not point over the link"
+    # The arrows over the link. A claim by the host is none, because the joiner may ignore it.
     pointing = (
         joiner.points + host.points + sum(code in "TCc" for code in to_host) + to_joiner.count("T")
     )
-    if pointing != joiner.knows:
+    if pointing != (1 if joiner.knows else 0):
         return ARROW if joiner.knows else "nothing points over a link whose joiner does not know s"
     if not joiner.knows and host.knows and host.role == HOST and "c" not in to_joiner:
         return "a joiner that does not know s will receive a claim"
@@ -206,10 +210,10 @@ def link_states(i: LinkEnd) -> tuple[tuple[LinkEnd, str, str], ...]:
         (True, True, True),
     ]
     far_ends = [
-        LinkEnd(*flags, role)
-        for flags in facts
+        LinkEnd(points, heard, knows, role)
+        for points, heard, knows in facts
         for role in (JOINER, HOST, None)
-        if not (flags[0] and role is None)
+        if not (points and role is None)
     ]
     return tuple(
         (y, outgoing, incoming)
@@ -252,18 +256,15 @@ def induct(
     Adds to `result` the number of link states checked per kind of transition, and the first
     counterexample to each conjunct.
     """
-    world, total = universe_config(PROTOCOLS["mft-pubsub-r"], readings, {}).world(algorithms), 0
+    world = universe_config(PROTOCOLS["mft-pubsub-r"], readings, {}).world(algorithms)
+    total = 0
     for case in cases(world):
         for before, m, reaction in paths(partial(_run, case), oracle):
-            after, raised = (
-                cast(ArrowBroker, reaction.broker),
-                RAISED if reaction is HANDLER_RAISED else None,
-            )
-            near, sent = (
-                link_end(after, case.y),
-                "".join(
-                    message_letter(send.message) for send in reaction.sends if send.to == case.y
-                ),
+            after = cast(ArrowBroker, reaction.broker)
+            raised = RAISED if reaction is HANDLER_RAISED else None
+            near = link_end(after, case.y)
+            sent = "".join(
+                message_letter(send.message) for send in reaction.sends if send.to == case.y
             )
             for link_state in case.link_states:
                 far, outgoing, incoming = link_state
@@ -272,15 +273,22 @@ def induct(
                     or violated_broker_conjunct(after)
                     or violated_link_conjunct(near, far, outgoing + sent, incoming)
                 )
-                if (
-                    conjunct is not None
-                    and ("arrow", case.reaction, conjunct) not in result.counterexamples
-                ):
-                    result.counterexamples["arrow", case.reaction, conjunct] = _make_counterexample(
-                        case, link_state, before, m, reaction, conjunct, oracle
+                if conjunct is None:
+                    continue
+                key = "arrow", case.reaction, conjunct
+                if key not in result.counterexamples:
+                    result.counterexamples[key] = _make_counterexample(
+                        case,
+                        link_state,
+                        before=before,
+                        m=m,
+                        reaction=reaction,
+                        conjunct=conjunct,
+                        oracle=oracle,
                     )
             result.paths[case.reaction] = result.paths.get(case.reaction, 0) + len(case.link_states)
-            if (total := total + 1) % 2_000 == 0:
+            total += 1
+            if total % 2_000 == 0:
                 observe(sum(result.paths.values()))
 
 
@@ -305,8 +313,11 @@ def _make_counterexample(
     conjunct: str,
     oracle: Oracle,
 ) -> LinkCounterexample:
-    solution, (far, outgoing, incoming) = oracle.solution(), link_state
-    i, after = concrete(before, solution), concrete(reaction.broker, solution)
+    """Describe, with concrete numbers, how the `reaction` to message `m` violates `conjunct`."""
+    solution = oracle.solution()
+    far, outgoing, incoming = link_state
+    i = concrete(before, solution)
+    after = concrete(reaction.broker, solution)
     far_text = (
         f"{case.y} {'points back' if far.points else 'does not point back'} and"
         f" {'knows' if far.knows else 'does not know'} {S1}"
@@ -318,7 +329,8 @@ def _make_counterexample(
             f" {_format_channel(incoming)}"
         ),
     ]
-    lines += [f"takes   {describe(concrete(m, solution))}"] if m is not None else []
+    if m is not None:
+        lines.append(f"takes   {describe(concrete(m, solution))}")
     lines += [
         f"after   {_format_broker(after)}",
         *(
@@ -328,7 +340,11 @@ def _make_counterexample(
     ]
     violation = Violation(conjunct, (("link", f"{i.me}–{case.y}"), ("subscriber", str(S1))))
     return LinkCounterexample(
-        "arrow", conjunct == ARROW, case.reaction, violation, (*lines, f"fails   {conjunct}")
+        property="arrow",
+        violates_property=conjunct == ARROW,
+        reaction=case.reaction,
+        violation=violation,
+        lines=(*lines, f"fails   {conjunct}"),
     )
 
 
@@ -356,6 +372,7 @@ def cases(world: World) -> Iterator[ProofCase]:
     """Yield every transition of every broker shape, for the link involved and for another link."""
     for n in range(len(NEIGHBOURS) + 1):
         neighbours = NEIGHBOURS[:n]
+        # Only the first two links take part in a case, so the order of the others is irrelevant.
         for near in product((JOINER, HOST, None), repeat=min(n, 2)):
             for others in combinations_with_replacement((JOINER, HOST), max(0, n - 2)):
                 roles = dict(zip(neighbours, (*near, *others), strict=True))
@@ -380,16 +397,18 @@ class BrokerShape(NamedTuple):
 
     def broker(self, oracle: Oracle | None) -> ArrowBroker:
         """Build the broker. Its sequence number is symbolic, or 1 without an oracle."""
-        number = 0 if not self.knows else 1 if oracle is None else positive_symbol("T", oracle)
-        stamps = ((S1, Timestamp(number, 1)),) if self.knows else ()
+        stamps: tuple[tuple[SubscriberId, Timestamp], ...] = ()
+        if self.knows:
+            number = 1 if oracle is None else positive_symbol("T", oracle)
+            stamps = ((S1, Timestamp(number, 1)),)
         directions = ((S1, self.hop),) if self.hop is not None else ()
         subscribers = (S1,) if self.attached else ()
         greeted = tuple((z, role) for z, role in self.roles.items() if role is not None)
         return ArrowBroker(
-            B1,
-            tuple(self.roles),
-            subscribers,
-            (),
+            me=B1,
+            neighbours=tuple(self.roles),
+            subscribers=subscribers,
+            publishers=(),
             timestamps=stamps,
             directions=directions,
             greeted=greeted,
@@ -406,53 +425,49 @@ def positive_symbol(name: str, oracle: Oracle) -> Any:
 def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
     """Yield a proof obligation for each transition of a broker in state `shape` and each link to
     check.
+
+    By symmetry, a transition involves only the first link, and the second stands for all others.
     """
-    near, can_open_link = tuple(shape.roles)[:2], len(shape.roles) < len(NEIGHBOURS)
-    links = {z: link_states(link_end(shape.broker(None), z)) for z in near}
+    near = tuple(shape.roles)[:2]
+    can_open_link = len(shape.roles) < len(NEIGHBOURS)
+    links = {z: link_states(link_end(shape.broker(oracle=None), z)) for z in near}
+
+    def case(reaction: str, react: React, y: BrokerId) -> ProofCase:
+        return ProofCase(reaction, shape, react, y, links[y])
+
     for z in near[:1]:
         for kind in MESSAGE_KINDS:
-            code = message_letter(make_message(kind, None))
+            code = message_letter(make_message(kind, oracle=None))
             after_delivery = [
                 (far, outgoing, incoming.removeprefix(code))
                 for far, outgoing, incoming in links[z]
                 if incoming.startswith(code)
             ]
             if after_delivery and (code or shape.roles[z] is not None):  # BMIG must come first
-                yield ProofCase(
-                    f"{kind} from a broker", shape, _deliver(world, z, kind), z, after_delivery
-                )
-                yield from (
-                    ProofCase(f"{kind} from a broker", shape, _deliver(world, z, kind), y, links[y])
-                    for y in near[1:]
-                )
-        for kind in ("MIG", "SUB", "UNS") if shape.attached else ():
-            yield ProofCase(
-                f"{kind} from its subscriber", shape, _deliver(world, S1, kind), z, links[z]
-            )
-        yield ProofCase(
-            "detach" if shape.attached else "attach", shape, _toggle_attachment(world), z, links[z]
-        )
+                delivery = case(f"{kind} from a broker", _deliver(world, z, kind), z)
+                yield replace(delivery, link_states=after_delivery)
+                for y in near[1:]:
+                    yield case(delivery.reaction, delivery.react, y)
+        if shape.attached:
+            for kind in ("MIG", "SUB", "UNS"):
+                yield case(f"{kind} from its subscriber", _deliver(world, S1, kind), z)
+        yield case("detach" if shape.attached else "attach", _toggle_attachment(world), z)
         if "reroot-is-nothing" in world.rules.readings.removed:
-            yield ProofCase("turn", shape, _reroot(world, z), z, links[z])
+            yield case("turn", _reroot(world, z), z)
     for y in near[1:]:
-        yield ProofCase("link-down", shape, _link_down(world, near[0]), y, links[y])
+        yield case("link-down", _link_down(world, near[0]), y)
         if can_open_link:
-            yield ProofCase("migrate", shape, _migrate(world, near[0]), y, links[y])
+            yield case("migrate", _migrate(world, near[0]), y)
     if can_open_link:  # check the new link and an existing one
-        new, new_link_states = (
-            NEIGHBOURS[-1],
-            [
-                (LinkEnd(False, heard, knows, None), "", "")
-                for heard, knows in ((False, False), (True, False), (True, True))
-            ],
+        new = NEIGHBOURS[-1]
+        links[new] = tuple(
+            (LinkEnd(points=False, heard=heard, knows=knows, role=None), "", "")
+            for heard, knows in ((False, False), (True, False), (True, True))
         )
-        yield ProofCase("merge", shape, _open_link(world, None), new, new_link_states)
-        yield from (
-            ProofCase("migrate", shape, _migrate(world, z), new, new_link_states) for z in near[:1]
-        )
-        yield from (
-            ProofCase("merge", shape, _open_link(world, None), z, links[z]) for z in near[:1]
-        )
+        yield case("merge", _open_link(world, old=None), new)
+        for z in near[:1]:
+            yield case("migrate", _migrate(world, z), new)
+            yield case("merge", _open_link(world, old=None), z)
 
 
 MESSAGE_KINDS = (
@@ -484,8 +499,8 @@ def make_message(kind: str, oracle: Oracle | None) -> Message:
         "UNS (claim)": lambda: UnsSince(F1, S1, t, 0),
         "SUB": lambda: SubSince(F1, S1, t, base),
         "UNS": lambda: UnsSince(F1, S1, t, base),
-        "BSUB (claim)": lambda: BsubClaim(S1, (F1,), t, True),
-        "BSUB": lambda: BsubClaim(S1, (F1,), t, False),
+        "BSUB (claim)": lambda: BsubClaim(S1, (F1,), t, claim=True),
+        "BSUB": lambda: BsubClaim(S1, (F1,), t, claim=False),
         "BQUERY": lambda: BqueryNumber(S1, t - 1),
         "PUB": lambda: PubFor(E1, (S1, S2)),
     }
@@ -496,15 +511,13 @@ def _deliver(world: World, z: Interface, kind: str) -> React:
     """Return the transition in which a broker handles a symbolic `kind` message from sender `z`."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, Message | None]:
-        if isinstance(z, str) and z == S1:
-            t = positive_symbol("t", oracle)
-            m: Message = (
-                Mig(S1, B1, t, 0)
-                if kind == "MIG"
-                else (Sub if kind == "SUB" else Uns)(F1, S1, t, 0)
-            )
-        else:
+        if z != S1:
             m = make_message(kind, oracle)
+        elif kind == "MIG":
+            m = Mig(S1, B1, t=positive_symbol("t", oracle), h=0)
+        else:
+            change = Sub if kind == "SUB" else Uns
+            m = change(F1, S1, t=positive_symbol("t", oracle), h=0)
         return world.acts.handle(i, z, m, world.rules), m
 
     return react
@@ -517,18 +530,20 @@ def _link_down(world: World, z: BrokerId | SubscriberId) -> React:
 
 def _toggle_attachment(world: World) -> React:
     """Return the transition in which subscriber s1 attaches to or detaches from a broker."""
-    return lambda i, oracle: (
-        Reaction(
-            BrokerNode(i, world.family).dropped(S1) if S1 in i.subscribers else i.joined_by(S1)
-        ),
-        None,
-    )
+
+    def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, None]:
+        if S1 in i.subscribers:
+            return Reaction(BrokerNode(i, world.family).dropped(S1)), None
+        return Reaction(i.joined_by(S1)), None
+
+    return react
 
 
 def _open_link(world: World, old: BrokerId | None) -> React:
     """Return the transition in which a broker links to a new parent; `old` is its former one."""
     assert world.acts.migrate is not None
-    migrate, new = world.acts.migrate, NEIGHBOURS[-1]
+    migrate = world.acts.migrate
+    new = NEIGHBOURS[-1]
     return lambda i, oracle: (migrate(i.linked(new), old, new, world.rules), None)
 
 

@@ -25,6 +25,7 @@ from roamcheck.spec.filters import Attributes, Constraint, Filter, Value, matche
 Order = Literal["values", "dense"]
 INT_MIN, INT_MAX = Fraction(-(2**63)), Fraction(2**63 - 1)
 MAX_CODE_POINT = 0x10FFFF
+BOOLEAN, NUMBER, STRING = range(3)  # the values of `_Attribute.kind`
 
 
 # ---- values between constants --------------------------------------------------------------------
@@ -53,14 +54,9 @@ def number_between(low: Fraction | None, high: Fraction | None) -> int | float |
 
     A bound of None is infinite.
     """
-    integer = (
-        max(INT_MIN, Fraction(math.floor(low) + 1))
-        if low is not None
-        else INT_MIN
-        if high is None or high > INT_MIN
-        else None
-    )
-    if integer is not None and integer <= INT_MAX and (high is None or integer < high):
+    # Prefer the least integer above `low`, then the least float.
+    integer = INT_MIN if low is None else max(INT_MIN, Fraction(math.floor(low) + 1))
+    if integer <= INT_MAX and (high is None or integer < high):
         return int(integer)
     near = -math.inf if low is None else _floor_float(low)
     for candidate in (near, math.nextafter(near, math.inf)):
@@ -90,7 +86,7 @@ class _Attribute:
 
     name: str
     exists: z3.BoolRef
-    kind: z3.ArithRef  # 0 bool, 1 number, 2 string
+    kind: z3.ArithRef  # BOOLEAN, NUMBER or STRING
     truth: z3.BoolRef
     rank: z3.ArithRef
     numbers: tuple[Fraction, ...]
@@ -99,8 +95,8 @@ class _Attribute:
 
     def domain_constraints(self) -> Iterator[z3.BoolRef]:
         """Yield constraints that restrict the rank to values of the attribute's type."""
-        yield z3.And(self.kind >= 0, self.kind <= 2)
-        for kind, constants in ((1, self.numbers), (2, self.strings)):
+        yield z3.And(self.kind >= BOOLEAN, self.kind <= STRING)
+        for kind, constants in ((NUMBER, self.numbers), (STRING, self.strings)):
             ranks = [
                 rank
                 for rank in range(-1, 2 * len(constants))
@@ -109,11 +105,12 @@ class _Attribute:
             yield z3.Implies(self.kind == kind, z3.Or([self.rank == rank for rank in ranks]))
 
     def gap_value(self, kind: int, rank: int) -> Value | None:
-        """Return a value between two adjacent filter constants, or None if there is none. Rank 2k +
-        1 is the gap after the k-th constant; `kind` is 1 for numbers and 2 for strings.
+        """Return a NUMBER or STRING between two adjacent constants, or None if there is none.
+
+        Rank 2k + 1 is the gap after the k-th constant.
         """
         index = rank // 2
-        if kind == 2:
+        if kind == STRING:
             if index < 0:
                 return None
             high = self.strings[index + 1] if index + 1 < len(self.strings) else None
@@ -126,14 +123,13 @@ class _Attribute:
         """Return the attribute's value in a Z3 model, or None if it is absent."""
         if not z3.is_true(model.eval(self.exists, model_completion=True)):
             return None
-        kind, rank = (
-            model.eval(x, model_completion=True).as_long() for x in (self.kind, self.rank)
-        )
-        if kind == 0:
+        kind = model.eval(self.kind, model_completion=True).as_long()
+        rank = model.eval(self.rank, model_completion=True).as_long()
+        if kind == BOOLEAN:
             return bool(z3.is_true(model.eval(self.truth, model_completion=True)))
         if rank % 2:
             return self.gap_value(int(kind), int(rank))
-        if kind == 2:
+        if kind == STRING:
             return self.strings[int(rank) // 2]
         number = self.numbers[int(rank) // 2]
         return int(number) if number.denominator == 1 and abs(number) < 2**63 else float(number)
@@ -143,8 +139,10 @@ class _Attribute:
         (number) or "s" (string).
         """
         if kind == "b":
-            return z3.And(self.kind == 0, self.truth == bool(constant))
-        return z3.And(self.kind == (1 if kind == "n" else 2), self.rank == self._rank(constant))
+            return z3.And(self.kind == BOOLEAN, self.truth == bool(constant))
+        return z3.And(
+            self.kind == (NUMBER if kind == "n" else STRING), self.rank == self._rank(constant)
+        )
 
     def _rank(self, constant: Value) -> int:
         """Return twice the constant's sorted index; odd ranks stand for the gaps in between."""
@@ -162,29 +160,27 @@ class _Attribute:
         if c.operator == "in":
             return z3.And(self.exists, z3.Or([self.equals(k, v) for k, v in constants]))
         ((k, v),) = constants
-        if c.operator in ("=", "!="):
-            return z3.And(
-                self.exists, self.equals(k, v) if c.operator == "=" else z3.Not(self.equals(k, v))
-            )
-        rank, kind = self._rank(v), self.kind == (1 if k == "n" else 2)
-        if c.operator == "prefix":
+        if c.operator == "=":
+            return z3.And(self.exists, self.equals(k, v))
+        if c.operator == "!=":
+            return z3.And(self.exists, z3.Not(self.equals(k, v)))
+        rank = self._rank(v)
+        same_kind = self.kind == (NUMBER if k == "n" else STRING)
+        if c.operator == "prefix":  # the strings with a prefix form an interval
             end = prefix_upper_bound(str(v))
-            return z3.And(
-                self.exists,
-                kind,
-                self.rank >= rank,
-                *([self.rank < self._rank(end)] if end is not None else []),
-            )
+            below_end = [] if end is None else [self.rank < self._rank(end)]
+            return z3.And(self.exists, same_kind, self.rank >= rank, *below_end)
         holds = {
             "<": self.rank < rank,
             "<=": self.rank <= rank,
             ">": self.rank > rank,
             ">=": self.rank >= rank,
         }[c.operator]
-        return z3.And(self.exists, kind, holds)
+        return z3.And(self.exists, same_kind, holds)
 
 
 def _attributes(filters: tuple[Filter, ...], order: Order) -> dict[str, _Attribute]:
+    """Return the Z3 variables of each attribute that the filters mention, by name."""
     constraints: dict[str, list[Constraint]] = {}
     for c in (c for f in filters for c in f.constraints):
         constraints.setdefault(c.attribute, []).append(c)
@@ -192,6 +188,7 @@ def _attributes(filters: tuple[Filter, ...], order: Order) -> dict[str, _Attribu
 
 
 def _attribute(name: str, constraints: list[Constraint], order: Order) -> _Attribute:
+    """Create the Z3 variables of an attribute, and sort the constants that it is compared with."""
     constants = [constant for c in constraints for constant in c.constants()]
     strings = {"", *(str(v) for k, v in constants if k == "s")}
     strings |= {
@@ -201,14 +198,14 @@ def _attribute(name: str, constraints: list[Constraint], order: Order) -> _Attri
     }
     numbers = {Fraction(cast(float, v)) for k, v in constants if k == "n"}
     return _Attribute(
-        name,
-        z3.Bool(f"{name} there"),
-        z3.Int(f"{name} kind"),
-        z3.Bool(f"{name} true"),
-        z3.Int(f"{name} rank"),
-        tuple(sorted(numbers)),
-        tuple(sorted(strings)),
-        order,
+        name=name,
+        exists=z3.Bool(f"{name} there"),
+        kind=z3.Int(f"{name} kind"),
+        truth=z3.Bool(f"{name} true"),
+        rank=z3.Int(f"{name} rank"),
+        numbers=tuple(sorted(numbers)),
+        strings=tuple(sorted(strings)),
+        order=order,
     )
 
 
@@ -316,14 +313,10 @@ def relations(filters: Mapping[str, Filter]) -> Iterator[Relation]:
     for left, right in permutations(satisfiable_names, 2):
         f, g = filters[left], filters[right]
         if covers(f, g):
-            is_mutual = covers(g, f)
-            if not is_mutual or left < right:
-                yield Relation(
-                    left,
-                    "equivalent" if is_mutual else "covers",
-                    right,
-                    None if is_mutual else find_event((f,), (g,)),
-                )
+            if not covers(g, f):
+                yield Relation(left, "covers", right, witness=find_event((f,), excluded=(g,)))
+            elif left < right:
+                yield Relation(left, "equivalent", right, witness=None)
         elif left < right and not covers(g, f):
             common = find_event((f, g))
             yield Relation(left, "disjoint" if common is None else "overlaps", right, common)
@@ -331,8 +324,6 @@ def relations(filters: Mapping[str, Filter]) -> Iterator[Relation]:
 
 def format_event(attributes: Attributes) -> str:
     """Format an event as a TOML inline table."""
-    return (
-        "{ " + ", ".join(f"{name} = {show(value)}" for name, value in attributes) + " }"
-        if attributes
-        else "{}"
-    )
+    if not attributes:
+        return "{}"
+    return "{ " + ", ".join(f"{name} = {show(value)}" for name, value in attributes) + " }"

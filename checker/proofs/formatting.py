@@ -24,12 +24,10 @@ def format_counterexample(example: StepCounterexample | LinkCounterexample) -> I
     taken = f" takes {describe(example.message)}" if example.message is not None else ""
     yield f"{example.reaction}: {example.step}{taken}{assumptions}"
     for slot in example.slots:
-        spec, value = example.model.layout.slots[slot], example.before[slot]
-        if (
-            spec.name == "(environment)"
-            or value == ()
-            or (example.message is not None and value == (example.message,))
-        ):
+        spec = example.model.layout.slots[slot]
+        value = example.before[slot]
+        holds_only_message = example.message is not None and value == (example.message,)
+        if spec.name == "(environment)" or value == () or holds_only_message:
             continue
         for line in format_slot(value):
             yield f"  before  {spec.name}: {line}"
@@ -62,11 +60,8 @@ def as_record(proof: Proof) -> dict[str, Any]:
 
 
 def _counterexample_record(example: StepCounterexample | LinkCounterexample) -> dict[str, Any]:
+    violation = {"conjunct": example.violation.conjunct, "values": dict(example.violation.values)}
     if isinstance(example, LinkCounterexample):
-        violation = {
-            "conjunct": example.violation.conjunct,
-            "values": dict(example.violation.values),
-        }
         return {
             "reaction": example.reaction,
             "of_the_property_itself": example.violates_property,
@@ -78,10 +73,7 @@ def _counterexample_record(example: StepCounterexample | LinkCounterexample) -> 
         "step": str(example.step),
         "assumptions": dict(example.assumptions),
         "of_the_property_itself": example.violates_property,
-        "breach": {
-            "conjunct": example.violation.conjunct,
-            "values": dict(example.violation.values),
-        },
+        "breach": violation,
         "message": to_data(example.message) if example.message is not None else None,
         "before": {
             example.model.layout.slots[slot].name: to_data(example.before[slot])

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, cast
 
 from roamcheck.checker.pubsub.solver import Undecided
@@ -39,12 +40,10 @@ from roamcheck.spec.state import Broker, Subscriber
 from .symbolic import Infeasible, Oracle, concrete, paths
 from .universe import LocalStep, SlotMap, StepInput, Universe
 
-WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE = (
-    "well-formed",
-    "one-next-hop",
-    "timestamp-bound",
-    "timestamps-never-go-back",
-)
+WELL_FORMED = "well-formed"
+ONE_NEXT_HOP = "one-next-hop"
+TIMESTAMP_BOUND = "timestamp-bound"
+MONOTONE = "timestamps-never-go-back"
 LOCAL_PROPERTIES = (WELL_FORMED, ONE_NEXT_HOP, TIMESTAMP_BOUND, MONOTONE)
 RAISED = "the step raises no exception"
 
@@ -132,21 +131,18 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
 
     Works on both symbolic and concrete integers.
     """
-    world, declared, channels, return_slots = (
-        effect.slot_map.world,
-        effect.slot_map.declared,
-        effect.slot_map.channels,
-        effect.slot_map.returned,
-    )
+    world = effect.slot_map.world
+    declared = effect.slot_map.declared
+    channels = effect.slot_map.channels
     for b, slot in world.broker.items():
         if slot in effect.after:
             yield from broker_violations(
                 effect,
-                effect.before[slot],
-                effect.after[slot],
-                declared,
-                properties,
-                is_volatile_crash(effect.step, b),
+                before=effect.before[slot],
+                after=effect.after[slot],
+                declared=declared,
+                properties=properties,
+                was_erased=is_volatile_crash(effect.step, b),
             )
     for slot in world.subscriber.values():
         if slot in effect.after:
@@ -157,7 +153,9 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
         s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
     }
     for slot, messages in effect.after.sent.items():
-        for m in messages if slot in channels or slot in return_slots else ():
+        if slot not in channels and slot not in effect.slot_map.returned:
+            continue
+        for m in messages:
             if WELL_FORMED in properties and (
                 violation := p.well_formed_channel((m,), declared, world.rules)
                 or misrouted_message(m, channels.get(slot), world)
@@ -185,6 +183,7 @@ def broker_violations(
     was_erased: bool,
 ) -> Iterator[PropertyViolation]:
     """Yield the violations in a broker's new state, skipping fields that the step left alone."""
+    # Reading an untouched table would force its lazy choice, and multiply the paths for nothing.
     unchanged = {
         name: ()
         for name in ("routing", "timestamps", "queues")
@@ -203,7 +202,9 @@ def broker_violations(
         and (violation := p.one_next_hop(after))
     ):
         yield ONE_NEXT_HOP, violation
-    for s, slot in world.subscriber.items() if "timestamps" not in unchanged else ():
+    if "timestamps" in unchanged:
+        return
+    for s, slot in world.subscriber.items():
         if TIMESTAMP_BOUND in properties:
             clock = effect.after.get(slot, effect.before[slot])
             if violation := p.timestamp_bound(changed, clock):
@@ -320,28 +321,31 @@ def induct(
 
     `result` is updated in place, so it survives a timeout. A reused oracle keeps its query cache.
     """
-    result, oracle = result if result is not None else InductionResult(), oracle or Oracle()
+    result = result or InductionResult()
+    oracle = oracle or Oracle()
     queries_before = oracle.queries
     for local in universe.local_steps:
         overlays = universe.overlays_for(local.step)
-
-        def run(
-            oracle: Oracle, local: LocalStep = local, overlays: Sequence[Overlay] = overlays
-        ) -> tuple[StepInput, list[PropertyViolation]] | None:
-            return execute_step(universe, local, oracle, overlays, properties)
-
-        for outcome in paths(run, oracle) if overlays else ():
+        if not overlays:
+            continue
+        run = partial(execute_step, universe, local, overlays=overlays, properties=properties)
+        for outcome in paths(run, oracle):
             if outcome is None:
                 continue
             frame, violations = outcome
             name = transition_label(local.step, frame.head, universe.world)
             result.paths[name] = result.paths.get(name, 0) + 1
             for failed, violation in violations:
-                if (failed, name, violation.conjunct) not in result.counterexamples:
-                    result.counterexamples[failed, name, violation.conjunct] = (
-                        confirm_counterexample(
-                            universe, frame, oracle, failed, violation, name, properties
-                        )
+                key = failed, name, violation.conjunct
+                if key not in result.counterexamples:
+                    result.counterexamples[key] = confirm_counterexample(
+                        universe,
+                        frame,
+                        oracle,
+                        failed=failed,
+                        violation=violation,
+                        reaction=name,
+                        properties=properties,
                     )
             if sum(result.paths.values()) % 500 == 0:
                 observe(sum(result.paths.values()))
@@ -387,14 +391,11 @@ def transition_label(step: Step, head: Message | None, world: World) -> str:
         return f"{step.action} {kind(head)}"
     if arguments["to"] in world.subscriber:
         return f"{kind(head)} to a subscriber"
-    sender = (
-        "its subscriber"
-        if arguments["from"] in world.subscriber
-        else "its publisher"
-        if arguments["from"] in world.publisher
-        else "a broker"
-    )
-    return f"{kind(head)} from {sender}"
+    if arguments["from"] in world.subscriber:
+        return f"{kind(head)} from its subscriber"
+    if arguments["from"] in world.publisher:
+        return f"{kind(head)} from its publisher"
+    return f"{kind(head)} from a broker"
 
 
 def confirm_counterexample(
@@ -403,33 +404,35 @@ def confirm_counterexample(
     oracle: Oracle,
     failed: str,
     violation: Violation,
-    name: str,
+    reaction: str,
     properties: Sequence[str],
 ) -> StepCounterexample:
     """Replay the current symbolic path on concrete integers with the reference semantics.
 
+    On that path, a transition of kind `reaction` broke property `failed`, one of `properties`.
     Raises Undecided if the violation is not reproduced.
     """
     solution = oracle.solution()
     values = {slot: concrete(value, solution) for slot, value in frame.values.items()}
-    head, step, model = concrete(frame.head, solution), frame.local.step, universe.model
+    head = concrete(frame.head, solution)
+    step = frame.local.step
+    model = universe.model
     if frame.takes is not None:
         values[frame.takes] = (head,)
     before = universe.state(values)
+    counterexample = partial(
+        StepCounterexample,
+        property=failed,
+        reaction=reaction,
+        model=model,
+        step=step,
+        assumptions=universe.assumptions,
+        slots=touched_slots(frame),
+        message=head,
+        before=before,
+    )
     if violation.conjunct == RAISED:
-        return StepCounterexample(
-            failed,
-            True,
-            name,
-            violation,
-            model,
-            step,
-            universe.assumptions,
-            touched_slots(frame),
-            head,
-            before,
-            before,
-        )
+        return counterexample(violates_property=True, violation=violation, after=before)
     after = fire(model, step, before)
     context = StepContext(((slot, before[slot]) for slot in frame.reads), head)
     if isinstance(after, Disabled) or step.act(context) is not None:
@@ -452,21 +455,10 @@ def confirm_counterexample(
         predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced
         for predicate in predicates(universe.world, failed)
     )
-    return StepCounterexample(
-        failed,
-        violates_property,
-        name,
-        reproduced,
-        model,
-        step,
-        universe.assumptions,
-        touched_slots(frame),
-        head,
-        before,
-        after,
-    )
+    return counterexample(violates_property=violates_property, violation=reproduced, after=after)
 
 
 def touched_slots(frame: StepInput) -> tuple[Slot, ...]:
     """Return the slots that a step reads or consumes from."""
-    return tuple(dict.fromkeys((*([frame.takes] if frame.takes is not None else []), *frame.reads)))
+    consumed = () if frame.takes is None else (frame.takes,)
+    return tuple(dict.fromkeys((*consumed, *frame.reads)))

@@ -41,10 +41,10 @@ EXCLUSIONS = (
     "late heartbeats and volatile crashes; both can cause cycles (scenarios late-heartbeat"
     " and forgetful-broker)"
 )
-LEADER_NAMES = tuple(
-    map(BrokerId, ("b1", "b2", "b3"))
-)  # no more than three leaders are ever compared
-ME, OTHER = BrokerId("b8"), BrokerId("b9")
+# No more than three leaders are ever compared.
+LEADER_NAMES = tuple(map(BrokerId, ("b1", "b2", "b3")))
+ME = BrokerId("b8")
+OTHER = BrokerId("b9")
 
 
 class TimedMember(NamedTuple):
@@ -74,7 +74,8 @@ def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | N
     """Return the violated conjunct unless `hop`, the parent of `follower`, ranks above it: by newer
     heartbeat round, then better leader, then earlier acceptance. This rules out cycles.
     """
-    child, parent = follower.member, hop.member
+    child = follower.member
+    parent = hop.member
     if parent.hop is None:
         fresh = parent.newest == now and outranks_or_equals(parent.leader, child.leader)
         return None if child.newest < now or fresh else LEADER_IS_CURRENT
@@ -103,7 +104,9 @@ BECOME_LEADER = "a broker that has missed too many rounds leads"
 NEXT_PERIOD = "the next period begins"
 # The role of the second broker: it sent the heartbeat, follows the acting broker, or has yet to
 # receive that broker's heartbeat.
-SENDER, FOLLOWER, RECEIVER = "its sender", "a follower", "a hearer"
+SENDER = "its sender"
+FOLLOWER = "a follower"
+RECEIVER = "a hearer"
 CASES = (
     (RECEIVE_HEARTBEAT, SENDER),
     *(
@@ -130,11 +133,11 @@ def induct(
                 solution = oracle.solution()
                 lines = tuple(f"{label:<8}{concrete(value, solution)}" for label, value in details)
                 result.counterexamples[NO_HOP_CYCLE, reaction, conjunct] = LinkCounterexample(
-                    NO_HOP_CYCLE,
-                    conjunct == RANK_ORDER,
-                    reaction,
-                    Violation(conjunct, (("beside", other_role),)),
-                    (*lines, f"fails   {conjunct}"),
+                    property=NO_HOP_CYCLE,
+                    violates_property=conjunct == RANK_ORDER,
+                    reaction=reaction,
+                    violation=Violation(conjunct, (("beside", other_role),)),
+                    lines=(*lines, f"fails   {conjunct}"),
                 )
         observe(sum(result.paths.values()))
 
@@ -146,13 +149,13 @@ def check_transition(
 
     Return the labelled values to display, and the first violated conjunct, if any.
     """
-    now, misses = cast(int, oracle.symbol("now")), cast(int, oracle.symbol("misses"))
+    now = cast(int, oracle.symbol("now"))
+    misses = cast(int, oracle.symbol("misses"))
     oracle.assume_at_most(1, misses)
-    me, other = symbolic_broker(oracle, ME, OTHER), symbolic_broker(oracle, OTHER, ME)
+    me = symbolic_broker(oracle, ME, OTHER)
+    other = symbolic_broker(oracle, OTHER, ME)
     details: list[tuple[str, object]] = [("now", now), ("misses", misses), ("before", me.member)]
-    sent = (
-        Heartbeat(oracle.pick(LEADER_NAMES), now) if other_role == RECEIVER else None
-    )  # still in flight
+    in_flight = Heartbeat(oracle.pick(LEADER_NAMES), now) if other_role == RECEIVER else None
     if other_role != RECEIVER:
         details.append((other_role, other.member))
         oracle.assume(round_violation(other, now) is None)
@@ -160,43 +163,48 @@ def check_transition(
         oracle.assume(other.member.hop == ME and rank_violation(other, me, now) is None)
     oracle.assume(
         round_violation(me, now) is None
-        and (sent is None or sender_violation(me, sent, now) is None)
+        and (in_flight is None or sender_violation(me, in_flight, now) is None)
     )
-    i, after, sends = me.member, me, sent
+    i = me.member
     if reaction == RECEIVE_HEARTBEAT:
         beat = Heartbeat(oracle.pick(LEADER_NAMES), now)
         details.append(("hears", beat))
         oracle.assume(other_role != SENDER or sender_violation(other, beat, now) is None)
         oracle.assume(i.takes(beat, now, misses, readings))
-        after, sends = TimedMember(i.follows(beat, OTHER), oracle.symbol("later")), sent or beat
+        after = TimedMember(i.follows(beat, OTHER), oracle.symbol("later"))
+        in_flight = in_flight or beat
         oracle.assume_at_most(me.accepted_at + 1, after.accepted_at)
         oracle.assume_at_most(other.accepted_at + 1, after.accepted_at)
     elif reaction == START_ROUND:
         oracle.assume(i.hop is None and i.newest < now)
-        after, sends = me._replace(member=i.begins(now)), sent or Heartbeat(i.leader, now)
+        after = me._replace(member=i.begins(now))
+        in_flight = in_flight or Heartbeat(i.leader, now)
     elif reaction == BECOME_LEADER:
         oracle.assume(i.hop is not None and i.missed > misses)
         after = me._replace(member=i.stands(now))
     else:
-        me, other = (end_period(known, now, misses, oracle) for known in (me, other))
-        after, now = me, now + 1
+        after = end_period(me, now, misses, oracle)
+        other = end_period(other, now, misses, oracle)
+        now += 1
     details.append(("after", after.member))
     violations = [round_violation(after, now)]
-    violations += [sender_violation(after, sends, now)] if sends is not None else []
-    violations += [rank_violation(after, other, now)] if other_role == SENDER else []
-    violations += [rank_violation(other, after, now)] if other_role == FOLLOWER else []
+    if in_flight is not None:
+        violations.append(sender_violation(after, in_flight, now))
+    if other_role == SENDER:
+        violations.append(rank_violation(after, other, now))
+    if other_role == FOLLOWER:
+        violations.append(rank_violation(other, after, now))
     return details, next(filter(None, violations), None)
 
 
 def symbolic_broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> TimedMember:
     """Return an arbitrary broker that leads, follows `hop` or follows a third broker."""
-    leader, hops = oracle.pick(LEADER_NAMES), (None, hop, BrokerId("b7"))
-    newest, missed = (
-        cast(int, oracle.symbol(f"{label} {name}"))
-        for label in ("the newest round of", "missed by")
-    )
+    leader = oracle.pick(LEADER_NAMES)
+    hops = (None, hop, BrokerId("b7"))
+    newest = cast(int, oracle.symbol(f"the newest round of {name}"))
+    missed = cast(int, oracle.symbol(f"missed by {name}"))
     oracle.assume_at_most(0, missed)
-    member = Member(name, leader, oracle.pick(hops), newest, missed)
+    member = Member(me=name, leader=leader, hop=oracle.pick(hops), newest=newest, missed=missed)
     return TimedMember(member, oracle.symbol(f"when {name} took it"))
 
 
@@ -206,4 +214,6 @@ def end_period(timed: TimedMember, now: int, misses: int, oracle: Oracle) -> Tim
     """
     member = timed.member
     oracle.assume(member.newest == now if member.hop is None else member.missed <= misses)
-    return timed._replace(member=replace(member, missed=member.missed + (member.hop is not None)))
+    if member.hop is None:
+        return timed
+    return timed._replace(member=replace(member, missed=member.missed + 1))

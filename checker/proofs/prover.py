@@ -1,4 +1,11 @@
-"""Prove a protocol's invariants by induction; if that fails, search for a reachable violation."""
+"""Prove a protocol's invariants by induction; if that fails, search for a reachable violation.
+
+A counterexample to induction may start in a state that no execution reaches. So it gives the
+verdict `violated` only if `witness.py` also finds an execution, and otherwise `not-inductive`.
+
+An induction depends on a protocol's handlers and on the readings that they read, not on its name.
+The prover records which readings were read, and reuses the result wherever those agree.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +40,11 @@ from .symbolic import Oracle
 from .universe import Universe, universes
 from .witness import NoWitness, Witness, find_witness
 
-PROVED, VIOLATED, NOT_INDUCTIVE = "proved", "violated", "not-inductive"
-UNKNOWN, NOT_APPLICABLE = "unknown", "not-applicable"
+PROVED = "proved"
+VIOLATED = "violated"
+NOT_INDUCTIVE = "not-inductive"
+UNKNOWN = "unknown"
+NOT_APPLICABLE = "not-applicable"
 ARROW = "arrow"
 PROVABLE = (*LOCAL_PROPERTIES, ARROW, NO_HOP_CYCLE)
 ALL_STRENGTHENINGS = {
@@ -94,85 +104,60 @@ class Prover:
     ) -> Iterator[Proof]:
         """Yield a result for each property in `names`, in the order of `PROVABLE`."""
         definition = KNOWN_PROTOCOLS[protocol]
-        selected = [name for name in PROVABLE if name in names]
-        skipped = {
-            name: reason
-            for name in selected
-            if (
-                reason := why_not_applicable(name, definition)
-                or why_readings_unsupported(name, readings)
+        for name in PROVABLE:
+            if name not in names:
+                continue
+            obstacle = why_not_applicable(name, definition) or why_readings_unsupported(
+                name, readings
             )
-            is not None
-        }
-        groups = {
-            name: (
-                (name,)
-                if name in (TIMESTAMP_BOUND, ARROW, NO_HOP_CYCLE)
-                else tuple(
-                    n for n in STRUCTURAL_PROPERTIES if why_not_applicable(n, definition) is None
-                )
-            )
-            for name in selected
-        }
-        for name in selected:
             proof = Proof(
-                protocol,
-                readings.as_dict(protocol),
-                label,
-                name,
-                NOT_APPLICABLE,
-                skipped.get(name, ""),
+                protocol=protocol,
+                readings=readings.as_dict(protocol),
+                label=label,
+                property=name,
+                verdict=NOT_APPLICABLE,
+                reason=obstacle or "",
                 mutant=self.mutant,
             )
-            yield (
-                proof
-                if name in skipped
-                else self._prove_property(proof, definition, readings, groups[name])
-            )
+            if obstacle is None:
+                self._prove_property(proof, definition, readings)
+            yield proof
 
-    def _prove_property(
-        self, proof: Proof, definition: Protocol, readings: Readings, group: tuple[str, ...]
-    ) -> Proof:
-        started, results = time.monotonic(), list[InductionResult]()
+    def _prove_property(self, proof: Proof, definition: Protocol, readings: Readings) -> None:
+        """Run the induction for `proof.property`, and fill in the verdict and its evidence."""
+        started = time.monotonic()
+        structural = tuple(
+            name for name in STRUCTURAL_PROPERTIES if why_not_applicable(name, definition) is None
+        )
+        group = structural if proof.property in STRUCTURAL_PROPERTIES else (proof.property,)
+        results: list[InductionResult] = []
         try:
             proof.reused_from = self._induction(definition, readings, group, results)
             record_results(proof, results)
             proof.verdict = PROVED
             if proof.property not in (WELL_FORMED, ARROW, NO_HOP_CYCLE):
-                structure = list[InductionResult]()
-                self._induction(
-                    definition,
-                    readings,
-                    tuple(
-                        n
-                        for n in STRUCTURAL_PROPERTIES
-                        if why_not_applicable(n, definition) is None
-                    ),
-                    structure,
-                )
-                proof.unproved_assumptions = (
-                    (WELL_FORMED,) if distinct_counterexamples(structure, WELL_FORMED) else ()
-                )
+                # The other proofs assume well-formed, so report it if that is not inductive.
+                structure: list[InductionResult] = []
+                self._induction(definition, readings, structural, structure)
+                if distinct_counterexamples(structure, WELL_FORMED):
+                    proof.unproved_assumptions = (WELL_FORMED,)
             if proof.counterexamples:
                 proof.verdict = NOT_INDUCTIVE
                 proof.reached = find_witness(
                     proof.property,
-                    definition.name,
-                    readings,
-                    self.mutant,
-                    self.deadline,
-                    lambda text: self.observe(f"exploring {text}"),
+                    protocol=definition.name,
+                    readings=readings,
+                    mutant=self.mutant,
+                    deadline=self.deadline,
+                    observe=lambda text: self.observe(f"exploring {text}"),
                 )
                 proof.verdict = VIOLATED if isinstance(proof.reached, Witness) else NOT_INDUCTIVE
         except Undecided as error:
             if not proof.paths:
                 record_results(proof, results)  # keep the partial results
-            proof.verdict, proof.reason = (
-                NOT_INDUCTIVE if proof.counterexamples else UNKNOWN,
-                str(error),
-            )
+            proof.verdict = NOT_INDUCTIVE if proof.counterexamples else UNKNOWN
+            proof.reason = str(error)
         proof.seconds = time.monotonic() - started
-        return proof
 
     def _induction(
         self,
@@ -198,54 +183,51 @@ class Prover:
             if all(getattr(readings, name) == value for name, value in cached.readings.items()):
                 results += cached.results
                 return cached.protocol.name if cached.protocol != definition else ""
-        used_readings = set[str]()
-        algorithms, oracle = (
-            apply(self.mutant) if self.mutant is not None else None,
-            Oracle(self.deadline),
-        )
+        used = self._run_induction(definition, readings, properties, results)
+        used_values = {name: getattr(readings, name) for name in sorted(used)}
+        self._cache.setdefault(key, []).append(_CachedInduction(definition, used_values, results))
+        return ""
+
+    def _run_induction(
+        self,
+        definition: Protocol,
+        readings: Readings,
+        properties: tuple[str, ...],
+        results: list[InductionResult],
+    ) -> set[str]:
+        """Append to `results` while proving; return the names of the readings that may matter."""
+        algorithms = apply(self.mutant) if self.mutant is not None else None
+        oracle = Oracle(self.deadline)
+        all_readings = {reading.name for reading in fields(readings)}
         if properties == (ARROW,):
             results.append(InductionResult())
             arrow_links.induct(
                 readings,
                 algorithms,
                 oracle,
-                lambda seen: self.observe(f"{definition.name}: {ARROW}: {seen:,} link states"),
-                results[-1],
+                observe=lambda seen: self.observe(
+                    f"{definition.name}: {ARROW}: {seen:,} link states"
+                ),
+                result=results[-1],
             )
-            used_readings.update(reading.name for reading in fields(readings))
+            return all_readings
         if properties == (NO_HOP_CYCLE,):
             results.append(InductionResult())
             next_hops.induct(
                 readings,
                 oracle,
-                lambda seen: self.observe(f"{NO_HOP_CYCLE}: {seen:,} paths"),
-                results[-1],
+                observe=lambda seen: self.observe(f"{NO_HOP_CYCLE}: {seen:,} paths"),
+                result=results[-1],
             )
-            used_readings.update(reading.name for reading in fields(readings))
-        for universe in (
-            ()
-            if properties in ((ARROW,), (NO_HOP_CYCLE,))
-            else universes(
-                definition.name, readings, algorithms, bounded=properties == (TIMESTAMP_BOUND,)
-            )
-        ):
+            return all_readings
+        used: set[str] = set()
+        bounded = properties == (TIMESTAMP_BOUND,)
+        for universe in universes(definition.name, readings, algorithms, bounded):
             results.append(InductionResult())
-            induct(
-                universe,
-                properties,
-                oracle,
-                partial(self._report_progress, universe, properties),
-                results[-1],
-            )
-            used_readings |= universe.used_readings.names
-        self._cache.setdefault(key, []).append(
-            _CachedInduction(
-                definition,
-                {name: getattr(readings, name) for name in sorted(used_readings)},
-                results,
-            )
-        )
-        return ""
+            observe = partial(self._report_progress, universe, properties)
+            induct(universe, properties, oracle, observe=observe, result=results[-1])
+            used |= universe.used_readings.names
+        return used
 
     def _report_progress(self, universe: Universe, properties: Sequence[str], paths: int) -> None:
         assumptions = "".join(f", {name} = {value}" for name, value in universe.assumptions.items())
@@ -275,11 +257,9 @@ def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     layers = [
         layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
     ]
-    return (
-        f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
-        if name == ARROW and layers
-        else None
-    )
+    if name == ARROW and layers:
+        return f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
+    return None
 
 
 def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
@@ -328,7 +308,7 @@ def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
             f"mutant {mutant} does not affect {', '.join(names)}; it applies to"
             f" {', '.join(affected)}"
         )
-    return [name for name in names or KNOWN_PROTOCOLS if name in affected or names]
+    return list(names) or [name for name in KNOWN_PROTOCOLS if name in affected]
 
 
 def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:

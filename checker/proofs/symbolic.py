@@ -35,7 +35,9 @@ class SymbolicInt:
     __slots__ = ("constant", "oracle", "terms")
 
     def __init__(self, oracle: Oracle, terms: Terms, constant: int = 0) -> None:
-        self.oracle, self.terms, self.constant = oracle, terms, constant
+        self.oracle = oracle
+        self.terms = terms
+        self.constant = constant
 
     def _plus(self, other: object, sign: int) -> SymbolicInt | None:
         """Return `self + sign * other`, or None if `other` is not an integer."""
@@ -70,25 +72,25 @@ class SymbolicInt:
             self.oracle, tuple((name, -factor) for name, factor in self.terms), -self.constant
         )
 
-    def _compare(self, other: object, relation: str, sign: int, shift: int) -> Any:
-        """Branch on whether `sign * (self - other) + shift` has `relation` to 0."""
+    def _compare(self, other: object, sign: int, shift: int) -> Any:
+        """Branch on `sign * (self - other) + shift <= 0`. On integers, a < b is a - b + 1 <= 0."""
         term = self._plus(other, -1)
         if term is None:
             return NotImplemented
         term = term if sign > 0 else -term
-        return self.oracle.decide((relation, term.terms, term.constant + shift))
+        return self.oracle.decide(("<=", term.terms, term.constant + shift))
 
     def __le__(self, other: object) -> Any:
-        return self._compare(other, "<=", 1, 0)
+        return self._compare(other, sign=1, shift=0)
 
     def __lt__(self, other: object) -> Any:
-        return self._compare(other, "<=", 1, 1)
+        return self._compare(other, sign=1, shift=1)
 
     def __ge__(self, other: object) -> Any:
-        return self._compare(other, "<=", -1, 0)
+        return self._compare(other, sign=-1, shift=0)
 
     def __gt__(self, other: object) -> Any:
-        return self._compare(other, "<=", -1, 1)
+        return self._compare(other, sign=-1, shift=1)
 
     def __eq__(self, other: object) -> Any:
         term = self._plus(other, -1)
@@ -106,7 +108,9 @@ class SymbolicInt:
 
     def __str__(self) -> str:
         parts = [name if factor == 1 else f"{factor}·{name}" for name, factor in self.terms]
-        return " + ".join([*parts, *([str(self.constant)] if self.constant or not parts else [])])
+        if self.constant or not parts:
+            parts.append(str(self.constant))
+        return " + ".join(parts)
 
     __repr__ = __str__
 
@@ -120,7 +124,8 @@ class Lazy(Sequence[T], Generic[T]):
     __slots__ = ("chosen", "options", "oracle")
 
     def __init__(self, oracle: Oracle, options: Sequence[tuple[T, ...]]) -> None:
-        self.oracle, self.options = oracle, options
+        self.oracle = oracle
+        self.options = options
         self.chosen: tuple[T, ...] | None = None
 
     def force(self) -> tuple[T, ...]:
@@ -227,7 +232,8 @@ class Oracle:
         check_interrupt()
         if self.deadline is not None and time.monotonic() > self.deadline:
             raise Undecided("out of time")
-        self._position, self._path = 0, self._start
+        self._position = 0
+        self._path = self._start
 
     def backtrack(self) -> bool:
         """Advance the deepest branch that has an untried option; return False if none has."""
@@ -239,6 +245,7 @@ class Oracle:
         return bool(self._trail)
 
     def _branch(self, options: int) -> int:
+        """Return the option to take here: the recorded one, or the first at a new branch."""
         if self._position == len(self._trail):
             self._trail.append([0, options])
         taken, expected = self._trail[self._position]
@@ -253,7 +260,9 @@ class Oracle:
         """Return the path conditions for `atom` and for its negation. Raises Undecided."""
         path = self._path
         if atom not in path.branches:
-            yes, no = ((*path.literals, (atom, holds)) for holds in (True, False))
+            yes = (*path.literals, (atom, True))
+            no = (*path.literals, (atom, False))
+            # If only one outcome is feasible, the path implies it and needs no new literal.
             if not self._is_feasible(yes):
                 path.branches[atom] = (None, path)
             elif not self._is_feasible(no):
@@ -273,14 +282,10 @@ class Oracle:
         constraints = [self._expression(literal) for literal in self._path.literals]
         names = sorted({name for (_, terms, _), _ in self._path.literals for name, _ in terms})
         for limit in (2, 8, None):
-            bounds = (
-                []
-                if limit is None
-                else [
-                    z3.And(self._variables[name] >= 0, self._variables[name] <= limit)
-                    for name in names
-                ]
-            )
+            bounds = []
+            if limit is not None:
+                variables = (self._variables[name] for name in names)
+                bounds = [z3.And(variable >= 0, variable <= limit) for variable in variables]
             model = self._solve([*constraints, *bounds])
             if model is not None:
                 return {
@@ -305,6 +310,7 @@ class Oracle:
             self._solver.pop()
 
     def _expression(self, literal: Literal) -> z3.BoolRef:
+        """Translate a linear comparison, or its negation, to Z3."""
         (relation, terms, constant), holds = literal
         for name, _ in terms:
             if name not in self._variables:

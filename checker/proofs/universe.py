@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from itertools import combinations, product
 from types import ModuleType
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.model.compiler.layout import Channel
@@ -56,6 +56,8 @@ from roamcheck.spec.state import Broker, Subscriber
 
 from .symbolic import Lazy, Oracle
 
+T = TypeVar("T")
+
 B1, B2, B3 = BROKERS = BrokerId("b1"), BrokerId("b2"), BrokerId("b3")
 S1, S2 = SUBSCRIBERS = (SubscriberId("s1"), SubscriberId("s2"))
 F1, F2 = FILTERS = (FilterId("f1"), FilterId("f2"))
@@ -65,9 +67,9 @@ E1, E2 = EVENTS = (EventId("e1"), EventId("e2"))  # f1 matches both, f2 the seco
 VARIANTS: tuple[Mapping[str, str], ...] = ({}, {"bounce": "later"}, {"client-links": "instant"})
 
 
-def lazy_choice(oracle: Oracle, choices: Sequence[Any]) -> Any:
+def lazy_choice(oracle: Oracle, choices: Sequence[tuple[T, ...]]) -> tuple[T, ...]:
     """Return a `Lazy` over `choices`, typed so that it can stand in for a tuple."""
-    return Lazy(oracle, choices)
+    return cast("tuple[T, ...]", Lazy(oracle, choices))
 
 
 SCOPE = (
@@ -113,7 +115,7 @@ _OVERLAY_ACTIONS = ("link-down", "migrate", "merge", "crash", "turn")
 
 
 @cache
-def subsets(items: tuple[Any, ...]) -> tuple[tuple[Any, ...], ...]:
+def subsets(items: tuple[T, ...]) -> tuple[tuple[T, ...], ...]:
     """Return all subsets of `items`, smallest first."""
     return tuple(chosen for size in range(len(items) + 1) for chosen in combinations(items, size))
 
@@ -131,7 +133,8 @@ def universe_config(
         {"id": "come", "do": "attach", "publisher": "p1", "to": B1},
     ]
     free = {"publish": 1, "losses": 1}
-    free |= {"client-moves": 1} if "attach" in protocol.moves else {}
+    if "attach" in protocol.moves:
+        free["client-moves"] = 1
     if "migrate" in protocol.moves:
         free |= dict.fromkeys(
             ("broker-moves", "link-failures", "merges", "crashes", "volatile-crashes"), 1
@@ -196,9 +199,9 @@ class StepInput:
 
     local: LocalStep
     values: dict[Slot, Any]
-    head: Any = None
-    takes: Slot | None = None
-    reads: tuple[Slot, ...] = ()
+    takes: Slot | None
+    reads: tuple[Slot, ...]
+    head: Message | None = None
 
 
 @dataclass
@@ -269,9 +272,10 @@ class Universe:
     @cached_property
     def overlays(self) -> tuple[Overlay, ...]:
         """All broker topologies reachable from the initial one."""
-        world, start = self.world, self.model.initial_states[0]
+        world = self.world
+        start = self.model.initial_states[0]
         steps = [step for step in self.model.steps if step.action in _OVERLAY_ACTIONS]
-        seen: dict[Any, None] = {start[world.overlay]: None}
+        seen: dict[Any, None] = {start[world.overlay]: None}  # an ordered set
         pending = list(seen)
         while pending:
             overlay = pending.pop()
@@ -296,11 +300,11 @@ class Universe:
         if self.world.overlay not in step.footprint.reads:
             return (self.overlays[0],)
         _, select = self._footprint_selector(step)
-        representatives: dict[Any, Overlay] = {}
+        representatives: dict[object, Overlay] = {}
         for overlay in self.overlays:
             footprint = select(overlay)
             if not isinstance(footprint, Disabled):
-                observed: tuple[Any, ...] = (overlay.parent(B1),) if migrates else ()
+                observed: tuple[object, ...] = (overlay.parent(B1),) if migrates else ()
                 if step.action == "turn":
                     observed = (*observed, overlay.next_turns()[B1], overlay.neighbours(B1))
                 representatives.setdefault((footprint, observed), overlay)
@@ -312,20 +316,13 @@ class Universe:
         self, local: LocalStep, oracle: Oracle, overlays: Sequence[Overlay]
     ) -> StepInput | None:
         """Return a symbolic input for the step, or None if it is disabled."""
-        world, step = self.world, local.step
+        world = self.world
+        step = local.step
         values: dict[Slot, Any] = {
             world.overlay: oracle.pick(overlays),
             world.budget: self._budget(),
         }
-        for s in SUBSCRIBERS:
-            anywhere = (
-                s == S1 and step.action != "crash" and world.subscriber[s] in step.footprint.reads
-            )
-            values[world.subscriber[s]] = self.subscriber(s, oracle, anywhere)
-        for p, slot in world.publisher.items():
-            values[slot] = self.model.initial_states[0][slot]
-            if step.action == "attach" and dict(step.arguments).get("publisher") == p:
-                values[slot] = world.acts.clients.detach_publisher(values[slot])
+        values |= self._client_values(step, oracle)
         slot, select = self._footprint_selector(step)
         footprint = select(values.get(slot))
         if isinstance(footprint, Disabled):
@@ -336,55 +333,82 @@ class Universe:
             and world.broker[local.focus] not in footprint.reads
         ):
             return None
-        frame = StepInput(local, values, None, footprint.takes, footprint.reads)
-        channel = next(
-            (
-                channel
-                for channel, slot in (*world.channel.items(), *world.returned.items())
-                if slot == footprint.takes
-            ),
-            None,
-        )
+        channel_of = {
+            slot: ends for ends, slot in (*world.channel.items(), *world.returned.items())
+        }
+        channel = None if footprint.takes is None else channel_of.get(footprint.takes)
         for b, slot in world.broker.items():
-            sender = (
-                channel[0]
-                if channel is not None and step.action == "deliver" and channel[1] == b
-                else None
-            )
-            values[slot] = (
-                self.broker(b, oracle, sender) if b == local.focus else self._empty_broker(b)
-            )
+            if b != local.focus:
+                values[slot] = self._empty_broker(b)
+            elif step.action == "deliver" and channel is not None and channel[1] == b:
+                values[slot] = self.broker(b, oracle, sender=channel[0])
+            else:
+                values[slot] = self.broker(b, oracle, sender=None)
         # These steps need the broker's neighbours to agree with the overlay.
         if step.action in ("crash", "turn") and local.focus == B1:
             values[world.broker[B1]] = replace(
                 values[world.broker[B1]], neighbours=values[world.overlay].neighbours(B1)
             )
-        failing_channels = [
+        values |= self._channel_values(local, footprint, oracle)
+        frame = StepInput(local, values, takes=footprint.takes, reads=footprint.reads)
+        if channel is not None:
+            is_return = step.action == "return"
+            frame.head = (
+                oracle.pick(self._returnable) if is_return else self.message(channel, oracle)
+            )
+        return frame
+
+    def _client_values(self, step: Step, oracle: Oracle) -> dict[Slot, Any]:
+        """Return symbolic subscribers, and publishers that are detached only if `step` attaches
+        them.
+        """
+        world = self.world
+        values: dict[Slot, Any] = {}
+        for s in SUBSCRIBERS:
+            slot = world.subscriber[s]
+            anywhere = s == S1 and step.action != "crash" and slot in step.footprint.reads
+            values[slot] = self.subscriber(s, oracle, anywhere)
+        for p, slot in world.publisher.items():
+            values[slot] = self.model.initial_states[0][slot]
+            if step.action == "attach" and dict(step.arguments).get("publisher") == p:
+                values[slot] = world.acts.clients.detach_publisher(values[slot])
+        return values
+
+    def _channel_values(
+        self, local: LocalStep, footprint: Footprint, oracle: Oracle
+    ) -> dict[Slot, tuple[Message, ...]]:
+        """Return the contents of the channels that a step reads, as when their link goes down.
+
+        All are empty, except that one channel from the focused broker may hold event messages.
+        """
+        world = self.world
+        queues = [world.slot[name] for name in (*world.channels, *world.return_slots)]
+        values: dict[Slot, tuple[Message, ...]] = {
+            slot: () for slot in queues if slot in footprint.reads
+        }
+        outgoing = [
             slot
             for (u, v), slot in world.channel.items()
             if slot in footprint.reads and u == local.focus and v not in (S2, B3)
         ]
-        queues = [world.slot[name] for name in (*world.channels, *world.return_slots)]
-        values.update((slot, ()) for slot in queues if slot in footprint.reads)
-        if failing_channels:
-            values[oracle.pick(failing_channels)] = lazy_choice(oracle, self._in_flight)
-        if channel is not None:
-            frame.head = (
-                oracle.pick(self._returnable)
-                if step.action == "return"
-                else self.message(channel, oracle)
-            )
-        return frame
+        if outgoing:
+            values[oracle.pick(outgoing)] = lazy_choice(oracle, self._in_flight)
+        return values
 
     def _budget(self) -> ScenarioBudget:
+        """Return an unspent budget, in which every subscriber may move if any may."""
         start = self.model.initial_states[0][self.world.budget]
         assert isinstance(start, ScenarioBudget)
-        return ScenarioBudget(
-            (), start.left, SUBSCRIBERS if "client-moves" in dict(start.left) else ()
-        )
+        roaming = SUBSCRIBERS if "client-moves" in dict(start.left) else ()
+        return ScenarioBudget(fired=(), left=start.left, roaming=roaming)
 
     def _empty_broker(self, b: BrokerId) -> Broker:
-        return Broker(b, tuple(other for other in BROKERS if other != b), (), ())
+        return Broker(
+            me=b,
+            neighbours=tuple(other for other in BROKERS if other != b),
+            subscribers=(),
+            publishers=(),
+        )
 
     def clock(self, s: SubscriberId, oracle: Oracle) -> Any:
         """Return the symbolic number of messages that `s` has sent."""
@@ -408,14 +432,14 @@ class Universe:
         if self.bounded:
             oracle.assume_at_most(0, sent)
         return Subscriber(
-            s,
-            broker,
-            attached,
-            lazy_choice(oracle, subsets(FILTERS)),
-            sent,
-            FILTERS,
-            lazy_choice(oracle, ((), (E1,))),
-            (),
+            me=s,
+            broker=broker,
+            attached=attached,
+            wants=lazy_choice(oracle, subsets(FILTERS)),
+            sent=sent,
+            asked=FILTERS,
+            owed=lazy_choice(oracle, ((), (E1,))),
+            received=(),
         )
 
     def broker(self, b: BrokerId, oracle: Oracle, sender: str | None) -> Broker:
@@ -438,13 +462,13 @@ class Universe:
             (tuple(stamps.items()), ((S2, stamps[S2]),)) if self.protocol.timestamps else ((),)
         )
         return Broker(
-            b,
-            lazy_choice(oracle, neighbours),
-            lazy_choice(oracle, attached),
-            tuple(self.world.publisher),
-            lazy_choice(oracle, self.tables(others)),
-            lazy_choice(oracle, timestamp_tables),
-            lazy_choice(oracle, queues),
+            me=b,
+            neighbours=lazy_choice(oracle, neighbours),
+            subscribers=lazy_choice(oracle, attached),
+            publishers=tuple(self.world.publisher),
+            routing=lazy_choice(oracle, self.tables(others)),
+            timestamps=lazy_choice(oracle, timestamp_tables),
+            queues=lazy_choice(oracle, queues),
         )
 
     def tables(self, others: tuple[BrokerId, ...]) -> tuple[tuple[Entry, ...], ...]:
@@ -454,15 +478,16 @@ class Universe:
         return self._tables[others]
 
     def _all_tables(self, others: tuple[BrokerId, ...]) -> tuple[tuple[Entry, ...], ...]:
+        """Combine any next hop, or none, for each filter of s1 with at most one entry of s2."""
         hops: tuple[Interface, ...] = (*others, S1)
         if not self.protocol.names_subscribers:
             return subsets(tuple(Entry(f, z, NOBODY) for f in FILTERS for z in hops))
         filters = FILTERS[:1] if self.bounded else FILTERS
-        first = [[None, *(Entry(f, z, S1) for z in hops)] for f in filters]
-        second = [None, Entry(F1, others[0], S2), Entry(F1, S2, S2)]
+        s1_choices = [[None, *(Entry(f, z, S1) for z in hops)] for f in filters]
+        s2_choices = [None, Entry(F1, others[0], S2), Entry(F1, S2, S2)]
         return tuple(
             tuple(sorted(entry for entry in chosen if entry is not None))
-            for chosen in product(*first, second)
+            for chosen in product(*s1_choices, s2_choices)
         )
 
     # ---- messages --------------------------------------------------------------------------------
@@ -480,8 +505,10 @@ class Universe:
     @cached_property
     def _in_flight(self) -> tuple[tuple[Message, ...], ...]:
         """Return representative channel contents: zero, one and two event messages."""
-        first, *_, last = (*self._recipient_lists(), *self._recipient_lists()[:2])
-        return ((), (Pub(E1, first),), (Pub(E2, last), Rep(E1, S1)))
+        recipients = self._recipient_lists()
+        first = recipients[0]
+        second = recipients[1] if len(recipients) > 1 else first
+        return ((), (Pub(E1, first),), (Pub(E2, second), Rep(E1, S1)))
 
     def message(self, channel: Channel, oracle: Oracle) -> Message:
         """Return an arbitrary message that the protocol can send on `channel`."""
@@ -495,6 +522,7 @@ class Universe:
         return self._message_of_kind(oracle.pick(kinds), oracle)
 
     def _message_of_kind(self, kind: type, oracle: Oracle) -> Message:
+        """Return an arbitrary message of class `kind`, about subscriber s1 where it names one."""
         s = S1 if self.protocol.names_subscribers else NOBODY
         match kind.__name__:
             case "Sub" | "Uns":
@@ -520,21 +548,23 @@ class Universe:
             case _:
                 t, h = self._timestamp(S1, "T_j", oracle, minimum=1)
                 message = Bsub(
-                    S1,
-                    lazy_choice(oracle, subsets(FILTERS)),
-                    Timestamp(t, h),
-                    self._hops("h", oracle, 0),
+                    subscriber=S1,
+                    filters=lazy_choice(oracle, subsets(FILTERS)),
+                    stamp=Timestamp(t, h),
+                    h=self._hops("h", oracle, minimum=0),
                 )
         return message
 
     @cached_property
     def _foreign_tables(self) -> tuple[tuple[Entry, ...], ...]:
         """The routing tables that another broker may send in a table-transfer message (BTAB)."""
-        first = [[(), (Entry(f, B1, S1),), (Entry(f, B1, S1), Entry(f, S1, S1))] for f in FILTERS]
-        second = [(), (Entry(F1, B3, S2),)]
+        s1_choices = [
+            [(), (Entry(f, B1, S1),), (Entry(f, B1, S1), Entry(f, S1, S1))] for f in FILTERS
+        ]
+        s2_choices = [(), (Entry(F1, B3, S2),)]
         return tuple(
             tuple(sorted(entry for part in chosen for entry in part))
-            for chosen in product(*first, second)
+            for chosen in product(*s1_choices, s2_choices)
         )
 
     def _bmig(self, oracle: Oracle) -> Bmig:
@@ -545,10 +575,12 @@ class Universe:
         def stamped(s: SubscriberId, prefix: str) -> Stamped:
             return Stamped(s, *self._timestamp(s, f"{prefix}({s})", oracle, minimum=1))
 
-        first, second = oracle.pick(_BMIG_LISTS if not self.assumptions else _BMIG_LISTS[:4])
-        children = [stamped(s, "C") for s, where in ((S1, first), (S2, second)) if "C" in where]
-        others = [stamped(s, "O") for s, where in ((S1, first), (S2, second)) if "O" in where]
-        return Bmig(tuple(children), tuple(others), self._hops("h", oracle, 0))
+        # Under the variants of the assumptions, s2 is in neither list (see SCOPE).
+        placements = _BMIG_LISTS[:4] if self.assumptions else _BMIG_LISTS
+        lists_of = dict(zip(SUBSCRIBERS, oracle.pick(placements), strict=True))
+        children = [stamped(s, "C") for s, lists in lists_of.items() if "C" in lists]
+        others = [stamped(s, "O") for s, lists in lists_of.items() if "O" in lists]
+        return Bmig(tuple(children), tuple(others), self._hops("h", oracle, minimum=0))
 
     def _timestamp(
         self, s: SubscriberId, prefix: str, oracle: Oracle, minimum: int = 0
@@ -559,9 +591,10 @@ class Universe:
         t = oracle.symbol(f"{prefix}.t" if prefix else "t")
         if self.bounded:
             oracle.assume_at_most(t, self.clock(s, oracle))
-        return t, self._hops(f"{prefix}.h" if prefix else "h", oracle, minimum)
+        return t, self._hops(f"{prefix}.h" if prefix else "h", oracle, minimum=minimum)
 
     def _hops(self, name: str, oracle: Oracle, minimum: int) -> Any:
+        """Return a symbolic hop count, which is at least `minimum` in a bounded universe."""
         h = oracle.symbol(name)
         if self.bounded:
             oracle.assume_at_most(minimum, h)
@@ -572,10 +605,10 @@ class Universe:
         """The slot layout of this universe."""
         world = self.world
         return SlotMap(
-            world,
-            universe_of(world),
-            {slot: channel for channel, slot in world.channel.items()},
-            frozenset(world.returned.values()),
+            world=world,
+            declared=universe_of(world),
+            channels={slot: channel for channel, slot in world.channel.items()},
+            returned=frozenset(world.returned.values()),
         )
 
     # ---- concrete states -------------------------------------------------------------------------
@@ -596,4 +629,6 @@ def universes(
     definition = PROTOCOLS[protocol]
     for assumptions in VARIANTS:
         if definition.queues or "bounce" not in assumptions:
-            yield Universe(definition, readings, assumptions, algorithms, bounded)
+            yield Universe(
+                definition, readings, assumptions, algorithms=algorithms, bounded=bounded
+            )

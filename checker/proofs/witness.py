@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
@@ -77,10 +78,12 @@ def find_witness(
         if deadline is not None and time.monotonic() > deadline:
             raise Undecided("out of time")
         observe(scenario.name)
-        witness, explored = (find_timestamp_decrease if name == MONOTONE else find_state_violation)(
-            name, config, mutant
-        )
-        scenarios, states = scenarios + 1, states + explored
+        if name == MONOTONE:
+            witness, explored = find_timestamp_decrease(config, mutant)
+        else:
+            witness, explored = find_state_violation(name, config, mutant)
+        scenarios += 1
+        states += explored
         if witness is not None:
             return witness
     return NoWitness(scenarios, states, MAX_STATES)
@@ -111,7 +114,7 @@ def find_state_violation(
 
 
 def find_timestamp_decrease(
-    name: str, config: ScenarioConfig, mutant: str | None
+    config: ScenarioConfig, mutant: str | None
 ) -> tuple[Witness | None, int]:
     """Return any step that lowers the sequence number that a broker stores for a subscriber, and
     the number of states explored.
@@ -119,9 +122,12 @@ def find_timestamp_decrease(
     This is an action property, which the engines do not check, so it has its own BFS.
     """
     algorithms: Mapping[str, ModuleType] | None = apply(mutant) if mutant is not None else None
-    model, world = config.model(algorithms), config.world(algorithms)
+    model = config.model(algorithms)
+    world = config.world(algorithms)
     depth: dict[State, int] = dict.fromkeys(model.initial_states, 0)
-    for state in insertion_order(depth):
+    queue = deque(depth)
+    while queue:
+        state = queue.popleft()
         for step, after in successors(model, state):
             for b, slot in world.broker.items():
                 if (
@@ -129,24 +135,13 @@ def find_timestamp_decrease(
                     and not is_volatile_crash(step, b)
                     and (violation := timestamp_decrease(state[slot], after[slot]))
                 ):
-                    return Witness(
-                        config.scenario.name, config.assume.radio, depth[state] + 1, violation
-                    ), len(depth)
+                    length = depth[state] + 1
+                    witness = Witness(config.scenario.name, config.assume.radio, length, violation)
+                    return witness, len(depth)
             if after not in depth and len(depth) < MAX_STATES:
                 depth[after] = depth[state] + 1
+                queue.append(after)
     return None, len(depth)
-
-
-def insertion_order(states: dict[State, int]) -> Iterator[State]:
-    """Yield the keys of `states` in order, including those added during the iteration."""
-    order: list[State] = []
-    index = 0
-    while True:
-        order.extend(list(states)[len(order) :])
-        if index == len(order):
-            return
-        yield order[index]
-        index += 1
 
 
 def successors(model: Model, state: State) -> Iterator[tuple[Step, State]]:

@@ -72,7 +72,9 @@ class ScenarioConfig:
         """
         unused = ABLATIONS.keys() - self.readings.removed
         readings = tuple(
-            item for item in self.reading_values(True).items() if item[0] not in unused
+            item
+            for item in self.reading_values(include_unused=True).items()
+            if item[0] not in unused
         )
         return replace(self.scenario, assume=self.assume, readings=readings)
 
@@ -162,18 +164,32 @@ def make_config(
             " priority = name, or `simulate C2` to `C32`, which support both"
         )
     if scenario.overlay is not None:
-        overlay = scenario.overlay
-        period_limit = overlay.periods if periods is None else periods
-        if period_limit is None:  # hop counts may grow as long as next hops change
-            is_unbounded = definition.timestamps and definition.hops and values.next_hop == "first"
-            period_limit = DEFAULT_PERIODS if is_unbounded and has_ring(scenario) else 0
-        scenario = replace(scenario, overlay=replace(overlay, periods=period_limit))
+        scenario = _with_period_limit(scenario, periods, definition, values)
     if repeats and values.acknowledged_links == "off":
         hint = "add --reading acknowledged-links=on, which mft-pubsub-r has, or remove --repeats"
         raise UsageError(f"--repeats needs acknowledged links: {hint}")
     return ScenarioConfig(
-        scenario, name, values, assume, select_properties(scenario, name, values, properties)
+        scenario=scenario,
+        protocol=name,
+        readings=values,
+        assume=assume,
+        properties=select_properties(scenario, name, values, properties),
     )
+
+
+def _with_period_limit(
+    scenario: Scenario, periods: int | None, protocol: Protocol, readings: Readings
+) -> Scenario:
+    """Fix how many heartbeat periods are explored: `periods`, else the scenario's own limit, else
+    0 (no limit) unless the state space may be infinite.
+    """
+    overlay = scenario.overlay
+    assert overlay is not None
+    limit = overlay.periods if periods is None else periods
+    if limit is None:  # hop counts may grow as long as next hops change
+        is_unbounded = protocol.timestamps and protocol.hops and readings.next_hop == "first"
+        limit = DEFAULT_PERIODS if is_unbounded and has_ring(scenario) else 0
+    return replace(scenario, overlay=replace(overlay, periods=limit))
 
 
 def select_properties(
@@ -185,7 +201,7 @@ def select_properties(
     """
     for requested in properties:
         _require_known("property", requested, PROPERTIES)
-        if PROPERTIES[requested].only == OVERLAY != protocol:
+        if PROPERTIES[requested].only == OVERLAY and protocol != OVERLAY:
             raise UsageError(
                 f"property {requested} applies only to the bare overlay; add --protocol {OVERLAY}"
             )
@@ -224,6 +240,7 @@ def overlay_only(scenario: Scenario) -> Scenario:
     predecessors = {move.id: move.after for move in scenario.moves}
 
     def after(move: Move) -> tuple[str, ...]:
+        """Return the kept moves that precede `move`, directly or through removed moves."""
         ancestors = list(move.after)
         for other in ancestors:  # the list grows during the loop
             ancestors += [
@@ -260,16 +277,19 @@ def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]
     """
     free = scenario.free
     needed = [_move_kind(move) for move in scenario.moves]
-    needed += (
-        ["detach"] * (free.client_moves > 0)
-        + ["link-down"] * (free.link_failures + free.link_changes > 0)
-        + ["migrate"] * (free.broker_moves > 0)
-    )
-    needed += ["merge"] * (free.merges > 0) + ["crash"] * (free.crashes + free.volatile_crashes > 0)
+    budgets = {
+        "detach": free.client_moves,
+        "link-down": free.link_failures + free.link_changes,
+        "migrate": free.broker_moves,
+        "merge": free.merges,
+        "crash": free.crashes + free.volatile_crashes,
+    }
+    needed += [name for name, budget in budgets.items() if budget > 0]
     return tuple(dict.fromkeys(name for name in needed if name not in protocol.moves))
 
 
 def _move_kind(move: Move) -> str:
+    """Return the name under which `Protocol.moves` lists this kind of move."""
     if move.replay is False:
         return "attach-without-replay"
     return f"{move.do}-publisher" if move.publisher else move.do

@@ -38,7 +38,8 @@ Observe = Callable[[Progress], None]
 DEFAULT_MAX_STATES = 20_000
 # A chain is packed into one integer that compares lexicographically: total links, broker links,
 # matchings.
-LINK_WEIGHT, BROKER_LINK_WEIGHT = 1 << 40, 1 << 20
+LINK_WEIGHT = 1 << 40
+BROKER_LINK_WEIGHT = 1 << 20
 
 
 class Chain(NamedTuple):
@@ -90,7 +91,8 @@ class CausalGraph:
 
     def __post_init__(self) -> None:
         world = self.config.world()
-        self.brokers, self.channels = {*world.broker.values()}, {*world.channel.values()}
+        self.brokers = {*world.broker.values()}
+        self.channels = {*world.channel.values()}
         self.clients = {*world.subscriber, *world.publisher}
         # Returned messages have separate slots.
         self.slots = sorted(
@@ -103,7 +105,9 @@ class CausalGraph:
     def build_edges(self, observe: Observe | None) -> None:
         """Number the nodes and add the edges of every explored transition."""
         next_report = monotonic()
-        search, sizes, offsets = self.search, self.item_counts, [1]
+        search = self.search
+        sizes = self.item_counts
+        offsets = [1]  # state i is node offsets[i], and its items follow it
         rows = cast("list[Row]", search.states)
         for row in rows:
             for slot in self.slots:
@@ -116,12 +120,13 @@ class CausalGraph:
         ]
         for node, item in enumerate(self.initial_items, offsets[0] + 1):
             self.chain_starts[kind(item)].add(node)
-        self.graph.out.extend([0, 0])
+        self.graph.out.extend([0, 0])  # the sink has no edges
         for i, row in enumerate(rows):
             edges: list[list[tuple[int, int]]] = [[] for _ in range(offsets[i], offsets[i + 1])]
             state = self.tagged_state(row, offsets[i] + 1)
             if observe is not None and (now := monotonic()) >= next_report:
-                remaining, elapsed = len(search.states) - i, now - search.began
+                remaining = len(search.states) - i
+                elapsed = now - search.began
                 observe(Progress(i, len(self.weights), remaining, search.depth(i), elapsed))
                 next_report = now + PROGRESS_INTERVAL
             for step_index, after in search.transitions(row, bool(search.quiescent[i])):
@@ -141,14 +146,20 @@ class CausalGraph:
         if slot not in self.brokers:
             return value  # type: ignore[no-any-return]
         events: list[str] = []
-        map_events(value, None, lambda event: events.append(event) or event)  # type: ignore[func-returns-value]
+
+        def collect(event: str) -> str:
+            events.append(event)
+            return event
+
+        map_events(value, None, collect)
         return events
 
     def tagged_state(self, row: Row, first_node: int) -> State:
         """Decode the state vector `row`, giving its stored events and in-flight messages graph node
         numbers from `first_node` on.
         """
-        state, numbers = self.search.state(row), count(first_node)
+        state = self.search.state(row)
+        numbers = count(first_node)
         tagged: list[Any] = list(state)
         self.message_nodes.clear()
         occupied = [slot for slot in self.slots if self.item_counts[row[slot]]]
@@ -176,34 +187,35 @@ class CausalGraph:
         itself.
         """
         step = self.search.model.steps[step_index]
-        takes, head, weight = step.footprint.takes, 0, 0
+        takes = step.footprint.takes
+        head = 0  # the node of the message that the step consumes, if any
+        weight = 0  # of its delivery
         if takes is not None:
             message = self.items(takes, state[takes])[0]
             head = self.message_nodes[id(message)]
             if step.action == "deliver":
                 weight = self.delivery_weight(step, message)
-                yield head, 0, weight
-        after, sent, node = fire(self.search.model, step, state), 0, target_offset
+                yield head, 0, weight  # a chain may end with this delivery
+        after = fire(self.search.model, step, state)
         assert isinstance(after, tuple)
+        sent = 0
+        node = target_offset
         for slot in [slot for slot in self.slots if self.item_counts[row[slot]]]:
             is_unchanged = after[slot] is state[slot]
             for item in self.current_items[slot] if is_unchanged else self.items(slot, after[slot]):
                 node += 1
-                previous = self.message_nodes.get(
-                    id(item), 0
-                )  # non-zero if still queued or forwarded
-                sent += slot in self.channels and previous in (0, head)
+                # Non-zero if this very message is still queued, or was forwarded unchanged.
+                previous = self.message_nodes.get(id(item), 0)
+                if slot in self.channels and previous in (0, head):
+                    sent += 1
                 event = item if slot in self.brokers else event_of(item)
                 if event is not None:
                     source = getattr(event, "node", 0)
                 else:
                     source = previous or (head if weight else 0)
                 if source:
-                    yield (
-                        source,
-                        node,
-                        weight * (source == head and slot not in self.in_doubt_slots),
-                    )
+                    extends_chain = source == head and slot not in self.in_doubt_slots
+                    yield source, node, weight if extends_chain else 0
                 else:
                     self.chain_starts[kind(item)].add(node)
         yield 0, target_offset, sent
@@ -216,11 +228,12 @@ class CausalGraph:
         inner = message.message if isinstance(message, Frame) else message
         matched = isinstance(inner, Rep | PubFor) or bool(getattr(inner, "matched", ()))
         is_broker_link = not self.clients & {ends["from"], ends["to"]}
-        return (
-            LINK_WEIGHT
-            + BROKER_LINK_WEIGHT * is_broker_link
-            + (ends["to"] not in self.clients and not matched)
-        )
+        weight = LINK_WEIGHT
+        if is_broker_link:
+            weight += BROKER_LINK_WEIGHT
+        if ends["to"] not in self.clients and not matched:
+            weight += 1
+        return weight
 
 
 def worst_case_cost(
@@ -231,7 +244,9 @@ def worst_case_cost(
     Raises UsageError.
     """
     require_countable_messages(config)
-    search = MemoizedSearch(build(config.world(), ()), max_states, None, False)
+    search = MemoizedSearch(
+        build(config.world(), ()), max_states=max_states, max_depth=None, first=False
+    )
     explored = search.explore(observe)
     if explored.failed is not None:
         return f"a step fails: {explored.failed}"
@@ -242,7 +257,7 @@ def worst_case_cost(
     causal = CausalGraph(config, search)
     causal.build_edges(observe)
     path_weights = longest_paths(causal.graph, causal.weights)
-    messages = len(causal.initial_items) + path_weights[1]
+    messages = len(causal.initial_items) + path_weights[1]  # node 1 is the initial state
     chains = {
         name: max(path_weights[node] for node in causal.chain_starts[name])
         for name in dict.fromkeys(KINDS.values())
@@ -299,7 +314,8 @@ def longest_paths(graph: Adjacency, weights: list[int]) -> list[float]:
             for edge in range(graph.out[node], graph.out[node + 1]):
                 candidate = weights[edge] + heaviest[graph.targets[edge]]
                 if candidate > heaviest[node]:
-                    heaviest[node], improved = candidate, True
+                    heaviest[node] = candidate
+                    improved = True
     return heaviest
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
@@ -132,7 +133,10 @@ class TraceError(UsageError):
 
     def __init__(self, where: str, line: int, problem: str, hint: str) -> None:
         super().__init__(where, line, problem, hint)
-        self.where, self.line, self.problem, self.hint = where, line, problem, hint
+        self.where = where
+        self.line = line
+        self.problem = problem
+        self.hint = hint
 
     def __str__(self) -> str:
         return f"{printable(self.where)}:{self.line}: {self.problem}; {self.hint}"
@@ -140,6 +144,8 @@ class TraceError(UsageError):
 
 @dataclass(frozen=True, kw_only=True)
 class Header(RecordedHeader):
+    """The first line of a trace file: everything that the execution depends on."""
+
     scenario: Scenario
     protocol: str
     readings: Readings
@@ -150,16 +156,18 @@ class Header(RecordedHeader):
     def config(self) -> ScenarioConfig:
         """Return the configuration in which the trace was recorded."""
         return ScenarioConfig(
-            self.scenario,
-            self.protocol,
-            self.readings,
-            self.assume,
-            (self.property,) if self.property in PROPERTIES else (),
+            scenario=self.scenario,
+            protocol=self.protocol,
+            readings=self.readings,
+            assume=self.assume,
+            properties=(self.property,) if self.property in PROPERTIES else (),
         )
 
 
 @dataclass(frozen=True)
 class ScenarioRecording(Recording):
+    """The contents of a scenario's trace file."""
+
     header: Header
 
     def as_recorded(self, value: Any) -> Any:
@@ -234,25 +242,26 @@ def _required_format(header: Header) -> str:
 
 def _header_data(header: Header) -> dict[str, JSON]:
     violation = header.violation
-    values: tuple[JSON, ...] = (
-        _required_format(header),
-        as_data(header.scenario),
-        header.protocol,
-        _readings_data(header),
-        (assumptions_data if header.is_legacy else header_assumptions)(header.assume),
-        header.property,
-        None
-        if violation is None
-        else {"conjunct": violation.conjunct, "values": dict(violation.values)},
-        header.loop,
-        header.length,
-        header.engine,
-        header.seed,
-        header.version,
-        header.initial,
-        header.digest,
-    )
-    return dict(zip(_HEADER_KEYS, values, strict=True))
+    breach: JSON = None
+    if violation is not None:
+        breach = {"conjunct": violation.conjunct, "values": dict(violation.values)}
+    encode_assumptions = assumptions_data if header.is_legacy else header_assumptions
+    return {
+        "format": _required_format(header),
+        "scenario": as_data(header.scenario),
+        "protocol": header.protocol,
+        "readings": _readings_data(header),
+        "assumptions": encode_assumptions(header.assume),
+        "property": header.property,
+        "breach": breach,
+        "loop": header.loop,
+        "length": header.length,
+        "engine": header.engine,
+        "seed": header.seed,
+        "version": header.version,
+        "initial": header.initial,
+        "digest": header.digest,
+    }
 
 
 def _readings_data(header: Header) -> dict[str, JSON]:
@@ -319,9 +328,10 @@ def _parse_object(line: str) -> dict[str, object]:
     """Parse one line as a JSON object, rejecting NaN, huge numbers and duplicate keys."""
 
     def reject_duplicate_keys(items: list[tuple[str, object]]) -> dict[str, object]:
-        for key in {key for key, _ in items} if len(items) > len(dict(items)) else ():
-            if sum(key == other for other, _ in items) > 1:
-                raise FieldError((), None, f"duplicate key {show(key)}", "keep one of the two")
+        counts = Counter(key for key, _ in items)
+        if len(counts) < len(items):
+            key = next(key for key, count in counts.items() if count > 1)
+            raise FieldError((), None, f"duplicate key {show(key)}", "keep one of the two")
         return dict(items)
 
     def reject_constant(name: str) -> NoReturn:
@@ -361,6 +371,7 @@ def _parse_object(line: str) -> dict[str, object]:
 
 
 def _read_header(data: dict[str, object]) -> Header:
+    """Validate the first line of a trace file. Raises FieldError."""
     if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
         raise FieldError((), None, problem, formats.UPGRADE_HINT)
     actual_format = show(data.get("format")) if "format" in data else None
@@ -408,7 +419,8 @@ def _read_header(data: dict[str, object]) -> Header:
 
 def _check_consistency(header: Header) -> None:
     """Raise FieldError if the fields of the header contradict each other."""
-    name, config = header.property, header.config()
+    name = header.property
+    config = header.config()
     if (name is None) != (header.violation is None):
         problem = "a violation without a property" if name is None else f"missing for {name}"
         raise FieldError(
@@ -445,22 +457,22 @@ def _check_consistency(header: Header) -> None:
 
 def _check_size(header: Header) -> None:
     """Reject a header whose model would take too long to build; a small file can describe one."""
-    s = header.scenario
-    brokers, clients, free = len(s.brokers), len(s.subscribers) + len(s.publishers), s.free
-    work = brokers * brokers * (1 + len(s.subscribers))
+    scenario = header.scenario
+    brokers = len(scenario.brokers)
+    clients = len(scenario.subscribers) + len(scenario.publishers)
+    work = brokers * brokers * (1 + len(scenario.subscribers))
+    # The degrees are themselves costly, so they are computed only if the cheap estimates pass.
     if work <= MAX_WORK and brokers * clients <= MAX_WORK:
-        degree = [len(linked) for linked in possible_links(s).values()]
-        degree = [a + len(b) for a, b in zip(degree, possible_visitors(s).values(), strict=True)]
-        work += sum(d * d for d in degree) + brokers * brokers * (
-            bool(free.broker_moves) + bool(free.merges) + bool(free.link_failures)
+        peers = zip(
+            possible_links(scenario).values(), possible_visitors(scenario).values(), strict=True
         )
+        work += sum((len(neighbours) + len(visitors)) ** 2 for neighbours, visitors in peers)
+        free = scenario.free
+        pairwise_moves = sum(map(bool, (free.broker_moves, free.merges, free.link_failures)))
+        work += brokers * brokers * pairwise_moves
     if work > MAX_WORK or brokers * clients > MAX_WORK:
-        raise FieldError(
-            ("scenario", "network"),
-            None,
-            f"{brokers} brokers and {clients} clients",
-            "too many to replay",
-        )
+        problem = f"{brokers} brokers and {clients} clients"
+        raise FieldError(("scenario", "network"), None, problem, "too many to replay")
 
 
 def _read_scenario(data: object) -> Scenario:
@@ -519,20 +531,10 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
 
 
 def _read_violation(table: Table) -> Violation:
-    values = Table(
-        ("breach", "values"),
-        table.require(
-            "values", "expected an object that maps printable names to the violation's values"
-        ),
-        None,
-    )
+    hint = "expected an object that maps printable names to the violation's values"
+    values = Table(("breach", "values"), table.require("values", hint), None)
     if not all(name.isprintable() for name in values.data):
-        raise FieldError(
-            ("breach", "values"),
-            None,
-            "a name has unprintable characters",
-            "expected an object that maps printable names to the violation's values",
-        )
+        raise FieldError(("breach", "values"), None, "a name has unprintable characters", hint)
     return Violation(
         _read_text(table, "conjunct"),
         tuple((name, _read_text(values, name)) for name in values.data),
@@ -540,19 +542,13 @@ def _read_violation(table: Table) -> Violation:
 
 
 def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> RecordedStep:
+    """Validate the line of step `number`. Raises FieldError."""
     table = Table((), data, None)
     kind = table.choice("kind", ARGUMENTS)
+    # Of the valid argument lists, take the one that the line comes closest to.
     required = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
-    table.reject_unknown_keys(
-        (
-            "step",
-            "kind",
-            *required,
-            *(("move",) if kind not in NON_MOVE_ACTIONS else ()),
-            "message",
-            "digest",
-        )
-    )
+    optional = () if kind in NON_MOVE_ACTIONS else ("move",)
+    table.reject_unknown_keys(("step", "kind", *required, *optional, "message", "digest"))
     stored_number = _read_integer(table, "step")
     if stored_number != number:
         raise FieldError(

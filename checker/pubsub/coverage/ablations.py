@@ -15,8 +15,10 @@ from .instrumentation import Recompiled, recompile
 
 Edit = tuple[str, str, str]  # module, original text (every occurrence), replacement
 
-TURNS, EVENTS = "mftr_alg1_turns", "mftr_alg2_events"
-FILTERS, LINKS = "mftr_alg3_filters", "mftr_alg4_links"
+TURNS = "mftr_alg1_turns"
+EVENTS = "mftr_alg2_events"
+FILTERS = "mftr_alg3_filters"
+LINKS = "mftr_alg4_links"
 
 KEEP_FAILED_HOP: Edit = (TURNS, "if y == z:  # l.19", "if False:  # l.19")
 # Without base numbers or a lasting next hop, filters can arrive for an unknown subscriber.
@@ -93,6 +95,7 @@ def ablated(
 
 @cache
 def ablated_originals(removed: frozenset[str]) -> Mapping[str, ModuleType]:
+    """Return the unmutated algorithms without the `removed` mechanisms."""
     return recompile(lambda module, text: edited(module, text, removed))
 
 

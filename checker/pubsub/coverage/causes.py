@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
 
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
-from .line_tags import Lines, SourceLine, describe, executable_tags, executed, select_numbering
+from .line_tags import (
+    Lines,
+    SourceLine,
+    cited_lines,
+    describe,
+    executed,
+)
 
 MAX_CACHED_STEPS = 1 << 16
 
@@ -32,7 +37,7 @@ class CauseFinder:
     """Computes causes, caching each step's lines across scenarios that use the same names."""
 
     def __init__(self) -> None:
-        self.cache: dict[Any, tuple[SourceLine, ...]] = {}
+        self.cache: dict[tuple[object, ...], tuple[SourceLine, ...]] = {}
 
     def cause(
         self,
@@ -55,20 +60,11 @@ class CauseFinder:
             after = fire(model, step, state)
             assert not isinstance(after, Disabled), "an engine's counterexample fires"
             state = after
-        margin, numbers = (
-            KNOWN_PROTOCOLS[config.protocol].margin,
-            dict[tuple[str, str], set[int]](),
+        lines = sorted(
+            cited_lines(covered, KNOWN_PROTOCOLS[config.protocol].margin),
+            key=lambda part: (part.source, part.algorithm),
         )
-        for module, line in covered:
-            for span in select_numbering(executable_tags(module).get(line, ()), margin):
-                numbers.setdefault((span.paper, f"Alg. {span.number}"), set()).update(
-                    range(span.first, span.last + 1)
-                )
-        lines = tuple(
-            Lines(*algorithm, tuple(sorted(line_numbers)))
-            for algorithm, line_numbers in sorted(numbers.items())
-        )
-        return Cause(config.protocol, name, counterexample.violation.conjunct, lines)
+        return Cause(config.protocol, name, counterexample.violation.conjunct, tuple(lines))
 
     def lines(self, config: ScenarioConfig, step: Step, state: State) -> tuple[SourceLine, ...]:
         """Return the source lines that the step executes in this state."""

@@ -114,7 +114,8 @@ class _GuardInstrumenter(ast.NodeTransformer):
     tree: ast.Module
 
     def __init__(self, module: str) -> None:
-        self.module, self.tags = module, tags(module)
+        self.module = module
+        self.tags = tags(module)
         self.guards: list[PrintedGuard] = []
         self.function = ""
         self.readings: set[str] = set()  # local variables derived from the readings
@@ -139,6 +140,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def visit_If(self, node: ast.If) -> ast.AST:
+        """Instrument the test; for a where-clause `if not …: return`, the positive condition."""
         if (
             node.lineno == self.where_clause_line
             and isinstance(node.test, ast.UnaryOp)

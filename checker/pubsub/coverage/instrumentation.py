@@ -26,6 +26,7 @@ Function = tuple[str, str]  # (module name, function name)
 # The short name of each algorithm module, by its import name.
 SHORT_NAMES = {module.__name__: name for name, module in ALGORITHMS.items()}
 _CITATION = re.compile(r"(TR19|RP16|WN23|MFTR) Algorithm (\d)[^;]*?\(lines (\d+)–(\d+)\)")
+# As in "# l.16–17 | WN23 l.22". Groups: first and last line; the journal; its first and last line.
 _TAG = re.compile(r"# l\.(\d+)(?:–(\d+))?(?: \| (WN23) l\.(\d+)(?:–(\d+))?)?$")
 
 
@@ -40,12 +41,23 @@ def source(module: str) -> str:
         raise ImportError(f"{module} is installed without its source") from error
 
 
+@cache
+def function_spans(module: str) -> Mapping[str, tuple[int, int]]:
+    """Return the first and last source line of each top-level function of an algorithm module."""
+    return {
+        node.name: (node.lineno, node.end_lineno or node.lineno)
+        for node in ast.parse(source(module)).body
+        if isinstance(node, ast.FunctionDef)
+    }
+
+
 class Recompiled(dict[str, ModuleType]):
     """Copies of the algorithm modules by name, with the arguments that produced them."""
 
     def __init__(self, transform: Transform, builtins: Mapping[str, object] | None) -> None:
         super().__init__()
-        self.transform, self.builtins = transform, builtins
+        self.transform = transform
+        self.builtins = builtins
 
 
 def recompile(
@@ -78,16 +90,16 @@ def _compile_text(text: str, file: str) -> CodeType:
     return compile(text, file, "exec", dont_inherit=True)
 
 
-def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., Any]:
+def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., ModuleType]:
     """Return an `__import__` that resolves algorithm modules to their copies."""
 
     def import_(
         name: str,
         globals: Mapping[str, Any] | None = None,
-        locals: Mapping[str, Any] | None = None,
+        locals: Mapping[str, object] | None = None,
         fromlist: Sequence[str] | None = (),
         level: int = 0,
-    ) -> Any:
+    ) -> ModuleType:
         absolute = resolve_name("." * level + name, (globals or {}).get("__package__"))
         if absolute in SHORT_NAMES and fromlist:
             sibling = SHORT_NAMES[absolute]
@@ -155,7 +167,7 @@ def _global_names(code: CodeType) -> list[str]:
 # ---- line tags -----------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, order=True)
 class LineRange:
     """Consecutive lines of an algorithm in a paper."""
 
@@ -199,11 +211,8 @@ def tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
             transcribed = transcribed_ranges(module)
             printed = [_subrange(transcribed[0], tag[1], tag[2])]
             if tag[3]:
-                printed.append(
-                    _subrange(
-                        next(span for span in transcribed if span.paper == tag[3]), tag[4], tag[5]
-                    )
-                )
+                journal = next(span for span in transcribed if span.paper == tag[3])
+                printed.append(_subrange(journal, tag[4], tag[5]))
             by_line[line] = tuple(printed)
     return by_line
 

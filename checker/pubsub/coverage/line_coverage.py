@@ -12,7 +12,7 @@ from types import ModuleType
 
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
 
-from .instrumentation import reachable_functions, recompile, source, tags
+from .instrumentation import LineRange, function_spans, reachable_functions, recompile, tags
 from .line_tags import executable_tags, select_numbering
 
 _RECORDER = "__passed__"
@@ -49,28 +49,13 @@ def printed_lines(name: str) -> Mapping[str, frozenset[tuple[str, int]]]:
     Python lines that implement it, in paper order.
     """
     protocol = KNOWN_PROTOCOLS[name]
-    source_lines: dict[tuple[str, int, int, int], set[tuple[str, int]]] = {}
+    source_lines: dict[LineRange, SourceLines] = {}
     for module, function in reachable_functions(protocol):
-        first, last = _function_spans(module)[function]
+        first, last = function_spans(module)[function]
         for line in range(first, last + 1):
             for printed in select_numbering(executable_tags(module).get(line, ()), protocol.margin):
-                source_lines.setdefault(
-                    (printed.paper, printed.number, printed.first, printed.last), set()
-                ).add((module, line))
-    return {
-        f"{paper} Alg. {number} l.{first}" + (f"–{last}" if last > first else ""): frozenset(
-            source_lines[paper, number, first, last]
-        )
-        for paper, number, first, last in sorted(source_lines)
-    }
-
-
-@cache
-def _function_spans(module: str) -> Mapping[str, tuple[int, int]]:
-    functions = (
-        node for node in ast.parse(source(module)).body if isinstance(node, ast.FunctionDef)
-    )
-    return {node.name: (node.lineno, node.end_lineno or node.lineno) for node in functions}
+                source_lines.setdefault(printed, set()).add((module, line))
+    return {str(printed): frozenset(source_lines[printed]) for printed in sorted(source_lines)}
 
 
 def _instrumented(module: str, text: str) -> ast.Module:
@@ -83,7 +68,8 @@ class _LineInstrumenter(ast.NodeTransformer):
     """Inserts a recorder call before each tagged statement and in each tagged function."""
 
     def __init__(self, module: str) -> None:
-        self.module, self.tags = module, {*tags(module), *executable_tags(module)}
+        self.module = module
+        self.tags = {*tags(module), *executable_tags(module)}
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
         """Record the signature's lines when the function is entered."""
@@ -101,15 +87,10 @@ class _LineInstrumenter(ast.NodeTransformer):
         for field in ("body", "orelse", "finalbody"):
             statements = getattr(node, field, None)
             if isinstance(statements, list):
-                setattr(
-                    node,
-                    field,
-                    [
-                        emitted
-                        for statement in statements
-                        for emitted in (*self.calls_before(statement), statement)
-                    ],
-                )
+                instrumented: list[ast.stmt] = []
+                for statement in statements:
+                    instrumented += [*self.calls_before(statement), statement]
+                setattr(node, field, instrumented)
         return node
 
     def calls_before(self, statement: ast.stmt) -> list[ast.stmt]:

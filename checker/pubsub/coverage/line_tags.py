@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from string import ascii_lowercase
@@ -48,7 +48,8 @@ def format_ranges(numbers: tuple[int, ...]) -> str:
 
 def describe(lines: tuple[Lines, ...]) -> str:
     """Format citations, such as "TR19 Alg. 6 l.13–16, 18; Alg. 7 l.59–63"."""
-    citations, source = [], ""
+    citations = []
+    source = ""
     for part in lines:
         citations.append(
             str(part).removeprefix(f"{part.source} ") if part.source == source else str(part)
@@ -85,12 +86,16 @@ def printed_lines(step: Step, state: State, margin: str) -> tuple[Lines, ...]:
     """Return the pseudocode lines that `step` executes in `state`, by algorithm in call order.
     `margin` names the paper whose line numbers are preferred.
     """
+    return cited_lines(executed(step, state), margin)
+
+
+def cited_lines(source_lines: Iterable[SourceLine], margin: str) -> tuple[Lines, ...]:
+    """Return the pseudocode lines that these Python lines implement, grouped by algorithm."""
     by_algorithm: dict[tuple[str, str], set[int]] = {}
-    for module, line in executed(step, state):
-        for printed in select_numbering(executable_tags(module).get(line, ()), margin):
-            by_algorithm.setdefault((printed.paper, f"Alg. {printed.number}"), set()).update(
-                range(printed.first, printed.last + 1)
-            )
+    for module, line in source_lines:
+        for span in select_numbering(executable_tags(module).get(line, ()), margin):
+            numbers = by_algorithm.setdefault((span.paper, f"Alg. {span.number}"), set())
+            numbers.update(range(span.first, span.last + 1))
     return tuple(
         Lines(*algorithm, tuple(sorted(numbers))) for algorithm, numbers in by_algorithm.items()
     )
@@ -125,9 +130,10 @@ def executed(step: Step, state: State) -> tuple[SourceLine, ...]:
 
 
 def _make_tracer(visited: dict[SourceLine, None]) -> Any:
+    """Return a `sys.settrace` function that adds each executed algorithm line to `visited`."""
     modules: dict[CodeType, str] = {}  # "" for code outside the algorithms
 
-    def trace_call(frame: FrameType, event: str, _: Any) -> Any:
+    def trace_call(frame: FrameType, event: str, _: object) -> Any:
         module = modules.get(frame.f_code)
         if module is None:
             name = str(frame.f_globals.get("__name__", ""))
@@ -137,7 +143,7 @@ def _make_tracer(visited: dict[SourceLine, None]) -> Any:
         visited.setdefault((module, frame.f_lineno))
         return trace_line
 
-    def trace_line(frame: FrameType, event: str, _: Any) -> Any:
+    def trace_line(frame: FrameType, event: str, _: object) -> Any:
         if event == "line":
             visited.setdefault((modules[frame.f_code], frame.f_lineno))
         return trace_line
@@ -155,9 +161,9 @@ def executable_tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
     """
     if module not in ALGORITHMS:
         return {}
-    text, by_line = source(module), dict(tags(module))
+    text = source(module)
+    by_line = dict(tags(module))
     for line, first in _else_lines(ast.parse(text), text.split("\n")):
-        # Python reports no line event for `else:` itself.
         if line in by_line:
             by_line[first] = (*by_line[line], *by_line.get(first, ()))
     return by_line
@@ -168,13 +174,8 @@ def _else_lines(tree: ast.AST, texts: list[str]) -> Iterator[tuple[int, int]]:
     for node in ast.walk(tree):
         if isinstance(node, ast.If) and node.orelse:
             first = node.orelse[0].lineno
-            line = next(
-                (
-                    number
-                    for number in range(first - 1, node.lineno, -1)
-                    if texts[number - 1].strip().startswith("else:")
-                ),
-                None,
-            )
+            above = range(first - 1, node.lineno, -1)
+            line = next((n for n in above if texts[n - 1].strip().startswith("else:")), None)
+            # An `elif` has no `else:`, so the line found may belong to an `if` nested in the body.
             if line is not None and line > (node.body[-1].end_lineno or 0):
                 yield line, first

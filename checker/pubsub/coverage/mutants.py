@@ -10,12 +10,12 @@ redundant messages are omitted, because no property limits the number of message
 
 from __future__ import annotations
 
-import ast
 import tomllib
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from functools import cache
 from importlib.resources import files
+from itertools import pairwise, product
 from types import ModuleType
 from typing import Any
 
@@ -26,7 +26,7 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
 
-from .instrumentation import reachable_functions, recompile, source, tags
+from .instrumentation import function_spans, reachable_functions, recompile, source, tags
 
 DATA = files(__package__)
 FAULTS = tomllib.loads((DATA / "mutants.toml").read_text(encoding="utf-8"))
@@ -36,6 +36,7 @@ STEP_FAILED = "step-failed"
 EXTRA_READINGS = ("printed matching=first-broker", "printed replay=unwanted")
 # A mutant's state space may be infinite. Violations found within this limit still count.
 MAX_STATES = 40_000
+KILL_SEARCH_LIMITS = (60, 400, 2_500, 12_000)  # on the number of states without the mutant
 
 
 class MutantError(UsageError):
@@ -73,27 +74,27 @@ class Mutant:
     @property
     def status(self) -> str:
         """One of "killed", "equivalent" and "survives"; the tests allow no survivors."""
-        return "killed" if self.killed_by else "equivalent" if self.reason else "survives"
+        if self.killed_by:
+            return "killed"
+        return "equivalent" if self.reason else "survives"
 
 
 def _registry() -> Iterator[Mutant]:
+    """Yield the mutants of `mutants.toml`, each with its recorded kill from `kills.toml`."""
     for section in FAULTS["algorithms"]:
-        algorithm, module, prefix, faults = (
-            section[key] for key in ("cites", "module", "prefix", "faults")
-        )
-        for line, slug, original, replacement, description in faults:
-            name = f"{prefix}-{'l' if line.isdigit() else ''}{line.replace('_', '-')}-{slug}"
-            kill = Kill(*KILLS[name]) if name in KILLS else None
+        for line, slug, original, replacement, description in section["faults"]:
+            location = f"l{line}" if line.isdigit() else line.replace("_", "-")
+            name = f"{section['prefix']}-{location}-{slug}"
             yield Mutant(
-                name,
-                algorithm,
-                line,
-                module,
-                original,
-                replacement,
-                description,
-                kill,
-                FAULTS["equivalent"].get(name, ""),
+                name=name,
+                algorithm=section["cites"],
+                line=line,
+                module=section["module"],
+                original=original,
+                replacement=replacement,
+                description=description,
+                killed_by=Kill(*KILLS[name]) if name in KILLS else None,
+                reason=FAULTS["equivalent"].get(name, ""),
             )
 
 
@@ -166,7 +167,7 @@ def lines_of(mutant: Mutant) -> list[int]:
         ]
     return [
         number
-        for name, first, last in _functions(mutant.module)
+        for name, (first, last) in function_spans(mutant.module).items()
         if name == mutant.line
         for number in range(first, last + 1)
     ]
@@ -177,7 +178,7 @@ def protocols_of(mutant: Mutant) -> list[str]:
     functions = {
         name
         for number in lines_of(mutant)
-        for name, first, last in _functions(mutant.module)
+        for name, (first, last) in function_spans(mutant.module).items()
         if first <= number <= last
     }
     return [
@@ -185,16 +186,6 @@ def protocols_of(mutant: Mutant) -> list[str]:
         for p in PROTOCOLS.values()
         if any((mutant.module, name) in reachable_functions(p) for name in functions)
     ]
-
-
-@cache
-def _functions(module: str) -> tuple[tuple[str, int, int], ...]:
-    tree = ast.parse(source(module))
-    return tuple(
-        (node.name, node.lineno, node.end_lineno or node.lineno)
-        for node in tree.body
-        if isinstance(node, ast.FunctionDef)
-    )
 
 
 # ---- killing -------------------------------------------------------------------------------------
@@ -243,9 +234,11 @@ def unmutated(
 
     result = explore(config.model(), max_states=max_states, reduce=True)
     return Baseline(
-        result.counts.states,
-        tuple(name for name, verdict in result.verdicts.items() if isinstance(verdict, Holds)),
-        result.complete,
+        states=result.counts.states,
+        holds=tuple(
+            name for name, verdict in result.verdicts.items() if isinstance(verdict, Holds)
+        ),
+        complete=result.complete,
     )
 
 
@@ -260,7 +253,7 @@ def is_killed(mutant: Mutant, kill: Kill) -> bool:
         return False
     properties = baseline.holds if kill.property == STEP_FAILED else (kill.property,)
     return kill.property in violated(
-        mutant, kill.scenario, kill.protocol, kill.readings, properties, kill.world
+        mutant, kill.scenario, kill.protocol, kill.readings, properties=properties, world=kill.world
     )
 
 
@@ -287,44 +280,33 @@ def violated(
     return tuple(name for name, verdict in result.verdicts.items() if isinstance(verdict, Violated))
 
 
-@dataclass(slots=True)
-class KillSearch:
-    """Searches the bundled scenarios for a kill, smallest state spaces first."""
-
-    # the limit on the unmutated state count in each round
-    sizes: tuple[int, ...] = (60, 400, 2_500, 12_000)
-    skip: Callable[[str], bool] = field(default=lambda scenario: scenario.startswith("peers-"))
-
-    def find(self, mutant: Mutant) -> Kill | None:
-        """Return the first configuration and property that detect the mutant, or None."""
-        previous_limit = 0
-        for limit in self.sizes:
-            for scenario in bundled_scenarios():
-                for protocol in protocols_of(mutant):
-                    extra = EXTRA_READINGS if protocol in PHOENIX else ()
-                    for readings in (*NAMED_SETS, *extra) if not self.skip(scenario) else ():
-                        baseline = unmutated(scenario, protocol, readings, max_states=limit)
-                        if (
-                            baseline is not None
-                            and baseline.complete
-                            and previous_limit < baseline.states
-                        ):
-                            violations = violated(
-                                mutant,
-                                scenario,
-                                protocol,
-                                readings,
-                                baseline.holds,
-                                max_states=4 * limit,
-                            )
-                            if violations:
-                                return Kill(scenario, protocol, readings, violations[0])
-            previous_limit = limit
-        return None
-
-
 def find_kill(mutant: Mutant) -> Kill | None:
-    """Return a bundled scenario (up to 12,000 states) and a property that detect the mutant, or
-    None.
+    """Return a bundled scenario and a property that detect the mutant, or None.
+
+    The smallest state spaces are tried first, in rounds up to each of `KILL_SEARCH_LIMITS`.
     """
-    return KillSearch().find(mutant)
+    for previous_limit, limit in pairwise((0, *KILL_SEARCH_LIMITS)):
+        for scenario, protocol, readings in _kill_candidates(mutant):
+            baseline = unmutated(scenario, protocol, readings, max_states=limit)
+            if baseline is None or not baseline.complete or baseline.states <= previous_limit:
+                continue
+            violations = violated(
+                mutant,
+                scenario,
+                protocol,
+                readings,
+                properties=baseline.holds,
+                max_states=4 * limit,
+            )
+            if violations:
+                return Kill(scenario, protocol, readings, violations[0])
+    return None
+
+
+def _kill_candidates(mutant: Mutant) -> Iterator[tuple[str, str, str]]:
+    """Yield each (scenario, protocol, readings) in which to look for a kill."""
+    scenarios = [name for name in bundled_scenarios() if not name.startswith("peers-")]
+    for scenario, protocol in product(scenarios, protocols_of(mutant)):
+        extra = EXTRA_READINGS if protocol in PHOENIX else ()
+        for readings in (*NAMED_SETS, *extra):
+            yield scenario, protocol, readings

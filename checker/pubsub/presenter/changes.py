@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from roamcheck.checker.traces.changes import Change, diff_queue, display_value
 from roamcheck.model.interface import Model, State, Value
@@ -57,14 +57,9 @@ def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
     yield from _diff_members("publishers", old.publishers, new.publishers)
     removed = [entry for entry in old.routing if entry not in new.routing]
     for entry in (entry for entry in new.routing if entry not in old.routing):
-        moved = next(
-            (
-                other
-                for other in removed
-                if (other.filter, other.subscriber) == (entry.filter, entry.subscriber)
-            ),
-            None,
-        )
+        # A removed entry for the same filter and subscriber is shown as a change of next hop.
+        key = entry.filter, entry.subscriber
+        moved = next((other for other in removed if (other.filter, other.subscriber) == key), None)
         if moved is None:
             yield f"R + ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
         else:
@@ -93,6 +88,7 @@ def format_history(history: History) -> str:
 
 
 def _diff_directions(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
+    """Yield the changes to a repaired broker's next hops (P) and link handshakes."""
     for s in sorted({s for s, _ in (*old.directions, *new.directions)}):
         if old.direction(s) != new.direction(s):
             yield f"P({s}) {old.direction(s) or '–'} → {new.direction(s) or '–'}"
@@ -134,6 +130,7 @@ def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
 
 
 def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
+    """Yield the changes to the broker tree: links, lost heartbeats, next hops and leaders."""
     has_heartbeats = isinstance(new, HeartbeatOverlay)  # brokers then choose their links
     for u, v in old.links:
         if (u, v) not in new.links:
@@ -165,23 +162,7 @@ def format_slot(value: Value) -> Iterator[str]:
     """Yield the complete value of a slot as lines of text."""
     match value:
         case Broker():
-            yield (
-                f"N = {_format_list(value.neighbours)}  C = {_format_list(value.subscribers)}"
-                f"  publishers = {_format_list(value.publishers)}"
-            )
-            yield "R = {" + ", ".join(f"({f}, {z}, {s})" for f, z, s in value.routing) + "}"
-            if isinstance(value, ArrowBroker):
-                yield "P = {" + ", ".join(f"{s}: {z}" for s, z in value.directions) + "}"
-                yield (
-                    "greeted = {" + ", ".join(f"{z}: as {role}" for z, role in value.greeted) + "}"
-                )
-            yield (
-                "T = {"
-                + ", ".join(f"{s}: {format_timestamp(t)}" for s, t in value.timestamps)
-                + "}"
-            )
-            yield "Q = {" + ", ".join(f"{s}: {_format_list(q)}" for s, q in value.queues) + "}"
-            yield from (f"sent to {format_history(history)}" for history in value.histories)
+            yield from _format_broker(value)
         case Subscriber():
             wants = _format_list(value.wants)
             yield f"{_format_attachment(value)}  wants {wants}  t = {value.sent}"
@@ -193,25 +174,7 @@ def format_slot(value: Value) -> Iterator[str]:
         case Publisher():
             yield f"{_format_attachment(value)}  published {_format_list(value.published)}"
         case Overlay():
-            yield "links " + ", ".join(f"{u}–{v}" for u, v in value.links)
-            yield "next hops " + ", ".join(
-                f"{b} → {value.follows(b) or 'leads'}" for b, _ in value.parents
-            )
-            if value.turning:
-                yield "next hops still to reverse: " + "; ".join(
-                    ", ".join(path[1:]) for path in value.turning
-                )
-            if isinstance(value, HeartbeatOverlay):
-                yield "radio links " + ", ".join(f"{u}–{v}" for u, v in value.radio)
-                yield from (
-                    f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
-                    for i in value.members
-                    if i.hop is not None
-                )
-                yield from (
-                    f"in flight from {u} to {v}: {', '.join(map(str, beats))}"
-                    for (u, v), beats in value.air
-                )
+            yield from _format_overlay(value)
         case ScenarioBudget():
             yield f"moves fired: {_format_list(value.fired)}"
             yield "free: " + (", ".join(f"{name} {n}" for name, n in value.left) or "nothing")
@@ -219,6 +182,44 @@ def format_slot(value: Value) -> Iterator[str]:
             yield from (display_value(message) for message in value)
         case _:
             yield str(value)
+
+
+def _format_broker(i: Broker) -> Iterator[str]:
+    """Yield a broker's neighbours N, subscribers C, routing table R, timestamps T and queues Q."""
+    yield (
+        f"N = {_format_list(i.neighbours)}  C = {_format_list(i.subscribers)}"
+        f"  publishers = {_format_list(i.publishers)}"
+    )
+    yield "R = " + _format_set(f"({f}, {z}, {s})" for f, z, s in i.routing)
+    if isinstance(i, ArrowBroker):
+        yield "P = " + _format_set(f"{s}: {z}" for s, z in i.directions)
+        yield "greeted = " + _format_set(f"{z}: as {role}" for z, role in i.greeted)
+    yield "T = " + _format_set(f"{s}: {format_timestamp(t)}" for s, t in i.timestamps)
+    yield "Q = " + _format_set(f"{s}: {_format_list(q)}" for s, q in i.queues)
+    for history in i.histories:
+        yield f"sent to {format_history(history)}"
+
+
+def _format_overlay(overlay: Overlay) -> Iterator[str]:
+    """Yield the links and next hops of the broker tree, and the state of any heartbeats."""
+    yield "links " + ", ".join(f"{u}–{v}" for u, v in overlay.links)
+    yield "next hops " + ", ".join(
+        f"{b} → {overlay.follows(b) or 'leads'}" for b, _ in overlay.parents
+    )
+    if overlay.turning:
+        paths = "; ".join(", ".join(path[1:]) for path in overlay.turning)
+        yield f"next hops still to reverse: {paths}"
+    if isinstance(overlay, HeartbeatOverlay):
+        yield "radio links " + ", ".join(f"{u}–{v}" for u, v in overlay.radio)
+        for i in overlay.members:
+            if i.hop is not None:
+                yield f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
+        for (u, v), beats in overlay.air:
+            yield f"in flight from {u} to {v}: {', '.join(map(str, beats))}"
+
+
+def _format_set(items: Iterable[str]) -> str:
+    return "{" + ", ".join(items) + "}"
 
 
 def _format_attachment(client: Subscriber | Publisher) -> str:

@@ -67,7 +67,8 @@ def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
     cycle = [m for m in evidence.messages if m.fate == DELIVERED and (m.ended_at or 0) > loop]
     receivers = " and ".join(sorted({m.receiver for m in cycle}))
     event = violation_subject(evidence.trace)
-    label = f"Event {event}" if event else describe(cycle[0].payload) if cycle else "A message"
+    message = describe(cycle[0].payload) if cycle else "A message"
+    label = f"Event {event}" if event else message
     last = evidence.trace.length
     return Explanation(
         f"{label} circulates between {receivers or 'the same brokers'} forever.",
@@ -76,7 +77,8 @@ def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
 
 
 def explain_undelivered(evidence: Evidence) -> Explanation:
-    event, subscriber = evidence.values["event"], evidence.values["subscriber"]
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
     return Explanation(
         f"Event {event} never reaches subscriber {subscriber}.",
         describe_last_location(evidence, event),
@@ -87,9 +89,10 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
     """Return a sentence that says where the event was last queued or transmitted."""
     last_state = evidence.trace.vectors[-1]
     for value in last_state:
-        for subscriber, events in value.queues if isinstance(value, Broker) else ():
-            if event in events:
-                return f"{value.me} still queues it for {subscriber}. The network is quiescent."  # type: ignore[attr-defined]
+        if isinstance(value, Broker):
+            for subscriber, events in value.queues:
+                if event in events:
+                    return f"{value.me} still queues it for {subscriber}. The network is quiescent."
     carried = [m for m in evidence.messages if getattr(m.content, "event", None) == event]
     if not carried:
         return "No broker has forwarded it."
@@ -104,7 +107,9 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
 
 
 def explain_duplicate(evidence: Evidence) -> Explanation:
-    event, subscriber = evidence.values["event"], evidence.values["subscriber"]
+    """Say which brokers sent the first two copies of an event, and when."""
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
     copies = [
         m
         for m in evidence.messages
@@ -120,7 +125,8 @@ def explain_duplicate(evidence: Evidence) -> Explanation:
 
 
 def explain_unwanted_replay(evidence: Evidence) -> Explanation:
-    event, subscriber = evidence.values["event"], evidence.values["subscriber"]
+    event = evidence.values["event"]
+    subscriber = evidence.values["subscriber"]
     return Explanation(
         f"Event {event} reaches subscriber {subscriber}, which had missed it and did not want it.",
         f"{subscriber} reconnected without requesting a replay.",
@@ -159,9 +165,12 @@ def explain_phantom(evidence: Evidence) -> Explanation:
 
 
 def explain_broken_route(evidence: Evidence) -> Explanation:
-    subscriber, home = evidence.values["subscriber"], evidence.values["attached to"]
+    """Explain how the chain of next hops to a subscriber fails, judging by its last element."""
+    subscriber = evidence.values["subscriber"]
+    home = evidence.values["attached to"]
     path = evidence.values["path"].removesuffix(" (down)").split(" → ")
-    last, route = path[-1], " → ".join(path)
+    last = path[-1]
+    route = " → ".join(path)
     before = path[-2] if len(path) > 1 else last
     if last == subscriber:
         return Explanation(
@@ -217,8 +226,11 @@ def explain_wrong_hop_count(evidence: Evidence) -> Explanation:
 
 
 def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
+    """Explain a lost route, a wrong next hop or wrong filters. An absent value reads "?"."""
     values = evidence.values
-    broker, subscriber, hop = values["broker"], values["subscriber"], values["next hop"]
+    broker = values["broker"]
+    subscriber = values["subscriber"]
+    hop = values["next hop"]
     if hop == "(lost)":
         return Explanation(
             f"{broker} has no route to subscriber {subscriber}, though there is one.",
@@ -234,9 +246,9 @@ def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
         return Explanation(
             f"{broker} forwards events for {subscriber} to {hop}; {where}.", NO_CORRECTION
         )
-    knows, owner = values["has"] if values["has"] != "?" else values["knows"], ""
-    if subscriber != "?":
-        owner = f" of {subscriber}"
+    # No next hop is named, so the filters are wrong. Anonymous tables report them as "knows".
+    knows = values["has"] if values["has"] != "?" else values["knows"]
+    owner = f" of {subscriber}" if subscriber != "?" else ""
     return Explanation(
         f"{broker} should have the filters {values['wanted']}{owner}, but has {knows}.",
         NO_CORRECTION,
@@ -275,6 +287,7 @@ def explain_hop_cycle(evidence: Evidence) -> Explanation:
 
 
 def explain_unstable_tree(evidence: Evidence) -> Explanation:
+    """Name a broker whose next hop changes in the last step of the trace."""
     step = evidence.trace.steps[-1]
     hops = (step.before[0].parents, step.after[0].parents)  # type: ignore[attr-defined]
     (b, old), (_, new) = next(pair for pair in zip(*hops, strict=True) if pair[0] != pair[1])

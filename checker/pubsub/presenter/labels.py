@@ -41,26 +41,19 @@ def assumptions_text(config: ScenarioConfig) -> str:
 
 def network_text(config: ScenarioConfig) -> str:
     """Return the assumptions about links, radio and heartbeats, without the world."""
-    assume, losses = config.assume, config.scenario.free.losses
-    radio = (
-        assume.radio
-        if assume.radio == "reliable"
-        else f"{assume.radio}({losses}{', ' + ' '.join(assume.lossy) if assume.lossy else ''})"
-    )
-    repeats = f", repeats={config.scenario.free.repeats}" if config.scenario.free.repeats else ""
-    brokers = (
-        f"in-flight={assume.in_flight}, client-links={assume.client_links}, radio={radio}{repeats}"
-    )
+    assume = config.assume
+    free = config.scenario.free
+    radio: str = assume.radio
+    if radio != "reliable":
+        kinds = f", {' '.join(assume.lossy)}" if assume.lossy else ""
+        radio += f"({free.losses}{kinds})"
+    brokers = f"in-flight={assume.in_flight}, client-links={assume.client_links}, radio={radio}"
+    if free.repeats:
+        brokers += f", repeats={free.repeats}"
     overlay = config.scenario.overlay
     if overlay is None:
         return brokers
-    is_overlay_only = config.protocol == OVERLAY
     budgets = {"lost": overlay.lost, "late": overlay.late}
-    heartbeats = ", ".join(
-        [
-            f"misses={overlay.misses}",
-            *(f"{name}={count}" for name, count in budgets.items() if count),
-            "flood, timeout" + ", exchange" * (not is_overlay_only),
-        ]
-    )
-    return f"heartbeats: {heartbeats}" + f"; {brokers}" * (not is_overlay_only)
+    faults = "".join(f", {name}={count}" for name, count in budgets.items() if count)
+    heartbeats = f"heartbeats: misses={overlay.misses}{faults}, flood, timeout"
+    return heartbeats if config.protocol == OVERLAY else f"{heartbeats}, exchange; {brokers}"

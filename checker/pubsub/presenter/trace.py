@@ -134,35 +134,35 @@ def step_text(step: TraceStep, tag: str) -> Iterator[str]:
     """Yield a step's headline and state changes. `tag` cites the pseudocode lines it executed."""
     yield f"{step.number:>4}  {step}{f'   [{tag}]' if tag else ''}"
     for change in step.changes:
-        slot, description = change.slot, change.description
-        if slot.startswith("in doubt "):
-            continue
-        if "→" in slot and description.startswith("+ "):
-            sender, receiver = slot.removeprefix("returned ").split("→")
-            verb = (
-                "will learn that it was not delivered to" if slot.startswith("returned ") else "to"
-            )
-            yield (
-                f"{INDENT}{sender} sends {description[2:]} to {receiver}"
-                if verb == "to"
-                else f"{INDENT}{sender} {verb} {receiver}: {description[2:]}"
-            )
-        elif "→" in slot and not (
-            step.message is not None and description == f"− {describe(step.message)}"
-        ):
-            yield f"{INDENT}{slot}: {description[2:]} is dropped with the link"
+        if (text := _change_text(step, change)) is not None:
+            yield INDENT + text
+
+
+def _change_text(step: TraceStep, change: Change) -> str | None:
+    """Describe one change of a step, or return None if it is bookkeeping or said elsewhere."""
+    slot = change.slot
+    description = change.description
+    if slot.startswith("in doubt "):
+        return None
+    if "→" not in slot:  # not a channel
         # Neighbour changes are omitted, because the overlay's link changes repeat them.
-        elif (
-            "→" not in slot
-            and not slot.startswith("fallen ")
-            and not description.startswith(("N + ", "N − "))
-        ):
-            yield f"{INDENT}{change}"
+        is_omitted = slot.startswith("fallen ") or description.startswith(("N + ", "N − "))
+        return None if is_omitted else str(change)
+    message = description[2:]  # after "+ " or "− "
+    if description.startswith("+ "):
+        sender, receiver = slot.removeprefix("returned ").split("→")
+        if slot.startswith("returned "):
+            return f"{sender} will learn that it was not delivered to {receiver}: {message}"
+        return f"{sender} sends {message} to {receiver}"
+    if step.message is not None and description == f"− {describe(step.message)}":
+        return None  # the headline names the message that the step consumes
+    return f"{slot}: {message} is dropped with the link"
 
 
 def headline(step: TraceStep) -> str:
     """Return a step as one sentence."""
-    arguments, message = dict(step.step.arguments), step.message
+    arguments = dict(step.step.arguments)
+    message = step.message
     description = describe(message) if message is not None else ""
     actor = arguments.get("subscriber") or arguments.get("publisher") or arguments.get("broker", "")
     source, target = arguments.get("from"), arguments.get("to")
@@ -199,7 +199,8 @@ def headline(step: TraceStep) -> str:
         case "hear" | "miss" | "delay" as action:
             beat = heartbeat_of(step)
             if action == "hear":
-                return f"{target} receives {beat} from {source}{', late' * ('late' in arguments)}"
+                late = ", late" if "late" in arguments else ""
+                return f"{target} receives {beat} from {source}{late}"
             if action == "delay":
                 return f"{beat} from {source} to {target} is delayed"
             return f"the radio loses {beat} from {source} to {target}"
@@ -209,10 +210,10 @@ def headline(step: TraceStep) -> str:
             return f"the heartbeat of the new leader reaches {actor}, which reverses its next hop"
         case "publish":
             return f"{actor} publishes {arguments['event']}"
-        case "subscribe" | "unsubscribe" as verb:
-            return (
-                f"{actor} {verb}s {'to' if verb == 'subscribe' else 'from'} {arguments['filter']}"
-            )
+        case "subscribe":
+            return f"{actor} subscribes to {arguments['filter']}"
+        case "unsubscribe":
+            return f"{actor} unsubscribes from {arguments['filter']}"
         case "attach":
             was_there = any(
                 isinstance(value, Subscriber)
@@ -235,13 +236,13 @@ def headline(step: TraceStep) -> str:
 
 def heartbeat_of(step: TraceStep) -> Heartbeat:
     """Return the heartbeat that a `hear`, `miss` or `delay` step consumes."""
-    overlay, arguments = step.before[0], dict(step.step.arguments)
+    overlay = step.before[0]
+    arguments = dict(step.step.arguments)
     assert isinstance(overlay, HeartbeatOverlay)
     channel = (arguments["from"], arguments["to"])
     if "late" in arguments:
-        return sorted({beat for candidate, beat in overlay.late if candidate == channel})[
-            int(arguments["late"]) - 1
-        ]
+        delayed = sorted({beat for candidate, beat in overlay.late if candidate == channel})
+        return delayed[int(arguments["late"]) - 1]  # the argument counts from 1
     return next(beats[0] for candidate, beats in overlay.air if candidate == channel)
 
 
@@ -252,7 +253,8 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
     in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     late: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     for step in trace.steps:
-        overlay, arguments = step.after[0], dict(step.step.arguments)
+        overlay = step.after[0]
+        arguments = dict(step.step.arguments)
         if not isinstance(overlay, HeartbeatOverlay):
             return
         if step.step.action in ("hear", "miss", "delay"):
@@ -261,14 +263,16 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
             if step.step.action == "delay":
                 late[channel].append(message)
             else:
-                message.ended_at, message.fate = step.number, LOST
-            if step.step.action == "hear":
-                message.fate = DELIVERED
+                message.ended_at = step.number
+                message.fate = DELIVERED if step.step.action == "hear" else LOST
+        # Compare with the state: missing heartbeats went down with their link, and extra ones
+        # were sent in this step.
         air: dict[Channel, tuple[Heartbeat, ...]] = {**dict(overlay.air)}
         for channel in sorted({*air, *in_flight}):
             if len(air.get(channel, ())) < len(in_flight[channel]):
                 for message in in_flight.pop(channel):
-                    message.ended_at, message.fate = step.number, DROPPED
+                    message.ended_at = step.number
+                    message.fate = DROPPED
             for heartbeat in air.get(channel, ())[len(in_flight[channel]) :]:
                 in_flight[channel].append(TrackedMessage(*channel, heartbeat, step.number))
                 yield in_flight[channel][-1]

@@ -1,12 +1,18 @@
-"""The node interface and the specifications of the bundled protocols.
+"""The published protocols, as pure functions over immutable states.
 
-`node.py` defines what a protocol's author implements, and `identity.py` decides when two values are
-the same state. The publish/subscribe papers are transcribed in `algorithms/`, `state.py` and
-`messages.py`; `protocols.py`, `readings.py` and `properties.py` are their registries.
+* `algorithms/` transcribes Algorithms 1–7 of the paper. `baselines/` has the earlier protocols that
+  they are compared with, and `repaired/` this project's corrected protocol.
+* `state.py`, `messages.py` and `filters.py` define their data; `rules.py` what a handler is given
+  and returns.
+* `protocols.py` assembles handlers into protocols, `readings.py` names the papers' ambiguities, and
+  `properties.py` states what must hold.
+* `pubsub.py` runs brokers and clients as nodes. `heartbeats.py` builds the tree of brokers, and
+  `aodv.py` and `aodv_rfc.py` are the routing baseline of the radio evaluation.
+* `node.py`, `errors.py`, `violation.py` and `breach.py` keep released import paths working.
 
 The papers' notation is used throughout: `i` is the acting broker, `s` a subscriber, `p` a
 publisher, `f` a filter, `e` an event, `m` a message, `z` its sender and `y` a next hop. A ghost
 variable is auxiliary state that records history for the properties.
 
-This package imports no other part of roamcheck and performs no I/O.
+Of the rest of roamcheck, this package imports only `nodes`. It performs no I/O.
 """

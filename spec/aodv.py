@@ -136,8 +136,9 @@ class Router:
             for to, route in self.routes
             if route.valid and gone(to, route)
         }
-        kept = {**dict(self.routes), **lost} if self.careful.keeps else dict(self.routes)
-        if not self.careful.keeps:
+        if self.careful.keeps:
+            kept = {**dict(self.routes), **lost}
+        else:
             kept = {to: route for to, route in self.routes if to not in lost}
         unreachable = tuple((to, route.number) for to, route in lost.items())
         return replace(self, routes=tuple(kept.items())), unreachable
@@ -176,13 +177,25 @@ class Router:
             return replace(self, waiting=tuple(rest)), ()
         events = next(events for other, events, _ in self.waiting if other == to)
         waiting = tuple(sorted([*rest, (to, events, tries)]))
-        number, request, old = self.number + 1, self.requests + 1, self.route(to)
+        number = self.number + 1
+        request = self.requests + 1
+        old = self.route(to)
         after = replace(self, waiting=waiting, number=number, requests=request)
-        return after, self.to_all(Rreq(self.me, number, request, to, old.number if old else 0, 0))
+        return after, self.to_all(
+            Rreq(
+                origin=self.me,
+                number=number,
+                request=request,
+                target=to,
+                known=old.number if old else 0,
+                hops=0,
+            )
+        )
 
     def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
         """End each discovery that has a route, and send its packets after `sends` (section 6.2)."""
-        router, packets = self, []
+        router = self
+        packets = []
         for to, events, _ in self.waiting:
             if hop := self.way(to):
                 waiting = tuple(item for item in router.waiting if item[0] != to)
@@ -210,14 +223,17 @@ class Router:
                 return self.is_answered(str(sender), message)
             case Rerr(gone):
                 numbers = dict(gone)
-                router, lost = self.without(lambda to, r: to in numbers and r.hop == sender, False)
+                router, lost = self.without(
+                    lambda to, r: to in numbers and r.hop == sender, raises=False
+                )
                 return router.told(lost, numbers)
 
     def told(self, lost: Iterable[tuple[str, int]], numbers: dict[str, int]) -> Answer[Router]:
         """Update the `lost` routes with a route error's sequence numbers, and propagate the
         error.
         """
-        router, unreachable = self, []
+        router = self
+        unreachable = []
         for to, number in lost:
             newer = max(number, numbers[to])
             unreachable.append((to, newer))
@@ -227,8 +243,11 @@ class Router:
 
     def record_request(self, request: Rreq) -> Router | None:
         """Record a request, or return None if its origin and ID were seen before (section 6.5)."""
-        heard, missed, bit = dict(self.heard), dict(self.missed), 1 << request.request
-        latest, gaps = heard.get(request.origin, 0), missed.pop(request.origin, 0)
+        heard = dict(self.heard)
+        missed = dict(self.missed)
+        latest = heard.get(request.origin, 0)
+        gaps = missed.pop(request.origin, 0)  # bit k: request k was overtaken and is still to come
+        bit = 1 << request.request
         if request.request > latest:
             heard[request.origin] = request.request
             gaps |= bit - (2 << latest)  # the IDs in between
@@ -294,7 +313,7 @@ class Router:
             router = replace(router, near=tuple(b for b in router.near if b != other))
         return router, router.to_all(Rerr(unreachable)) if unreachable else ()
 
-    def returned(self, other: str, _: Any) -> Answer[Router]:
+    def returned(self, other: str, _: object) -> Answer[Router]:
         """Treat a failed delivery as a link failure."""
         return self.link_down(other)
 

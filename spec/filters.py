@@ -72,7 +72,10 @@ class FilterError(UsageError):
 
     def __init__(self, path: tuple[str, ...], found: str, problem: str, hint: str) -> None:
         super().__init__(path, found, problem, hint)
-        self.path, self.found, self.problem, self.hint = path, found, problem, hint
+        self.path = path
+        self.found = found
+        self.problem = problem
+        self.hint = hint
 
     def __str__(self) -> str:
         location = ".".join(part if NAME.fullmatch(part) else show(part) for part in self.path)
@@ -85,7 +88,9 @@ class FilterError(UsageError):
 
 def _kind(value: Value) -> Literal["b", "n", "s"]:
     """Classify a value as Boolean, number or string. `bool` is tested first, being an `int`."""
-    return "b" if isinstance(value, bool) else "s" if isinstance(value, str) else "n"
+    if isinstance(value, bool):
+        return "b"
+    return "s" if isinstance(value, str) else "n"
 
 
 def _parse_value(path: tuple[str, ...], value: object) -> Value:
@@ -117,13 +122,10 @@ class Constraint:
         if self.operator == "in":
             if not isinstance(self.value, list | tuple):
                 raise FilterError(path, show(self.value), "not a list", "in takes a list of values")
-            constants = tuple(
-                v
-                for _, v in sorted(
-                    {(_kind(v), v) for v in (_parse_value(path, v) for v in self.value)}
-                )
-            )
-            value, kinds = constants, "".join(map(_kind, constants))
+            parsed = (_parse_value(path, v) for v in self.value)
+            distinct = {(_kind(v), v) for v in parsed}  # with its kind, so that true is not 1
+            value = tuple(v for _, v in sorted(distinct))
+            kinds = "".join(map(_kind, value))
         else:
             value = _parse_value(path, self.value)
             kinds = _kind(value)
@@ -169,6 +171,7 @@ def _code_points(value: Value) -> Any:
 
 
 def _holds_absent(c: Constraint) -> bool:
+    """Return whether an event without the attribute satisfies the constraint."""
     return c.operator == "exists" and not c.value
 
 
@@ -202,6 +205,9 @@ def satisfiable(f: Filter) -> bool:
 
 
 def _satisfiable(constraints: Sequence[Constraint]) -> bool:
+    """Return whether one attribute can satisfy all these constraints, by being absent or by having
+    one of finitely many sample values. An `=` or `in` constraint lists the only candidates.
+    """
     fixed = next((c for c in constraints if c.operator in ("=", "in")), None)
     samples = (
         ((kind, _code_points(v)) for kind, v in fixed.constants())
@@ -262,6 +268,7 @@ def parse_attributes(table: object) -> Attributes:
 
 
 def _items(table: object, rule: str) -> Iterator[tuple[str, Any]]:
+    """Yield the entries of a table of attributes. Raises FilterError, with `rule` as the hint."""
     if not isinstance(table, (dict, Mapping)):  # dict is the fast check
         raise FilterError((), show(table), "not a table", rule)
     for name, value in table.items():
@@ -289,6 +296,7 @@ def filter_table(f: Filter) -> dict[str, Any]:
 def _abbreviate_equality(
     operators: dict[str, Value | list[Value]],
 ) -> Value | dict[str, Value | list[Value]]:
+    """Write a lone `{ eq = value }` as just the value."""
     equal = operators.get("eq")
     return operators if len(operators) > 1 or equal is None or isinstance(equal, list) else equal
 
@@ -301,17 +309,14 @@ def describe(f: Filter) -> str:
 def _describe(c: Constraint) -> str:
     if c.operator == "exists":
         return f"{c.attribute} {'is there' if c.value else 'is not there'}"
-    operands = [
-        (
-            v
-            if isinstance(v, str)
-            and NAME.fullmatch(v)
-            and v[0].isalpha()
-            and v not in ("true", "false")
-            else show(v)
-        )
-        for _, v in c.constants()
-    ]
+    operands = [_describe_constant(v) for _, v in c.constants()]
     return f"{c.attribute} {c.operator} " + (
         f"[{', '.join(operands)}]" if c.operator == "in" else operands[0]
     )
+
+
+def _describe_constant(v: Value) -> str:
+    """Format a constant, without quotes if it is a word that cannot be mistaken for a Boolean."""
+    if isinstance(v, str) and NAME.fullmatch(v) and v[0].isalpha() and v not in ("true", "false"):
+        return v
+    return show(v)

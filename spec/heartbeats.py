@@ -122,12 +122,14 @@ class Station:
 
     def timeout(self, name: str) -> tuple[Station, Sends]:
         """Start the next round, or count a missed one and become leader after too many."""
-        i, now, closes = self.member, self.now + 1, []
+        i = self.member
+        now = self.now + 1
+        closes = []
         if i.hop is not None:
+            closes = [Close(i.hop)] if self.joined else []
             i = replace(i, missed=i.missed + 1)
             if i.missed <= self.misses:
                 return replace(self, member=i), ()
-            closes = [Close(i.hop)] * self.joined if i.hop is not None else []
             self = replace(self, gone=(i.leader, now - i.newest - i.missed))
             i = i.stands(now)
             i = replace(i, since=now if self.readings.priority == "oldest" else 0)
@@ -137,20 +139,27 @@ class Station:
 
     def receive(self, sender: str, beat: Heartbeat | Senior) -> Any:
         """Accept or drop a heartbeat, or defer it until the current next hop is late."""
-        i, hop = self.member, BrokerId(sender)
+        i = self.member
         # Each leader numbers its own rounds, so estimate the current round of this leader.
-        newest = i.newest + i.missed if beat.leader == i.leader else beat.round
-        newest = self.now - self.gone[1] if beat.leader == self.gone[0] else newest
+        if beat.leader == self.gone[0]:
+            newest = self.now - self.gone[1]
+        elif beat.leader == i.leader:
+            newest = i.newest + i.missed
+        else:
+            newest = beat.round
         if not i.takes(beat, max(newest, beat.round), self.misses, self.readings):
             return None
         is_patient = self.readings.next_hop == "patient" and i.hop in self.hears and not i.missed
         if is_patient and i.hop != sender:
             return LATER
-        changes: list[Any] = []
+        changes: list[Close | Open] = []
         if i.hop != sender or not self.joined:
-            changes = [*([Close(i.hop)] if self.joined and i.hop is not None else []), Open(sender)]
+            if self.joined and i.hop is not None:
+                changes.append(Close(i.hop))
+            changes.append(Open(sender))
         excluded = sender if self.readings.broadcast == "all-but-source" else None
-        now, member = max(self.now, beat.round), i.follows(beat, hop)
+        now = max(self.now, beat.round)
+        member = i.follows(beat, BrokerId(sender))
         after = replace(self, member=member, now=now, gone=("", 0), joined=True)
         return after, [*changes, *((b, beat) for b in self.hears if b != excluded)]
 
@@ -206,9 +215,11 @@ def one_leader(members: Sequence[Member], links: Links) -> Violation | None:
 
 def spanning_tree(members: Sequence[Member], links: Links) -> Violation | None:
     """Check that the next hops lead to the leader over links that are up."""
-    up, hop = {frozenset(pair) for pair in links}, {i.me: i.hop for i in members}
+    up = {frozenset(pair) for pair in links}
+    hop = {i.me: i.hop for i in members}
     for i in members:
-        current, path = i.me, [i.me]
+        current = i.me
+        path = [i.me]
         while current != i.leader:
             parent = hop[current]
             if parent is None or parent in path or frozenset((current, parent)) not in up:

@@ -355,7 +355,8 @@ def describe(message: Message) -> str:
     """Format a message as the papers do, such as "SUB(f1, s1)"."""
     match message:
         case Sub(f, s, t, h) | Uns(f, s, t, h):
-            body = f"{f}, {s}" + (f", {t}, {h}" if t else "") if s else f
+            stamp_text = f", {t}, {h}" if t else ""
+            body = f"{f}, {s}{stamp_text}" if s else f
         case Pub(e, _, matched, t):
             body = f"{e}, [{', '.join(matched)}]" if matched else e
             body += f", at {t}" if t else ""

@@ -57,7 +57,9 @@ class PropertyInfo:
     reading: str | None = None  # applies only if this reading has its first alternative value
 
 
-EVERY_STATE, QUIESCENT, RUN = "every state", "every quiescent state", "every run"
+EVERY_STATE = "every state"
+QUIESCENT = "every quiescent state"
+RUN = "every run"
 RECURRING_QUIESCENT = "every quiescent state that comes again and again"
 EVENTUALLY_CONSTANT = "from some point on in every run"
 
@@ -304,6 +306,7 @@ def _is_entry_well_formed(entry: Entry, declared: DeclaredNames, rules: Rules) -
 
 
 def _is_message_well_formed(m: Message, declared: DeclaredNames, rules: Rules) -> bool:
+    """Return whether every identifier in the message is declared with the type of its field."""
     named = rules.names_subscribers or not isinstance(m, Sub | Uns)
     by_type: dict[Any, frozenset[Any]] = {
         BrokerId: declared.brokers,
@@ -333,16 +336,16 @@ def timestamp_bound(i: Broker, s: Subscriber) -> Violation | None:
     Its sequence number `t` is at most the last that s sent, and its hop count `h` is at least 1.
     """
     stamp = i.stamp(s.me)
-    if stamp.t > s.sent:
-        conjunct, extra = "T_i(s).t is at most what s has sent", [("sent", str(s.sent))]
-    elif stamp.h < 1:
-        conjunct, extra = "T_i(s).h is at least 1", []
-    else:
+    if stamp.t <= s.sent and stamp.h >= 1:
         return None
-    details = [("broker", str(i.me)), ("subscriber", str(s.me))]
-    return Violation(
-        conjunct, (*details, ("T_i(s)", f"({stamp.t}, {format_hops(stamp.h)})"), *extra)
+    details = (
+        ("broker", str(i.me)),
+        ("subscriber", str(s.me)),
+        ("T_i(s)", f"({stamp.t}, {format_hops(stamp.h)})"),
     )
+    if stamp.t > s.sent:
+        return Violation("T_i(s).t is at most what s has sent", (*details, ("sent", str(s.sent))))
+    return Violation("T_i(s).h is at least 1", details)
 
 
 def no_phantom(
@@ -570,7 +573,8 @@ def hop_count_exact(view: View, s: Subscriber) -> Violation | None:
         return None
     home = cast(BrokerId, s.broker)
     for b in view.component(home):
-        stamp, distance = view.brokers[b].stamp(s.me), view.distance(b, home)
+        stamp = view.brokers[b].stamp(s.me)
+        distance = view.distance(b, home)
         if stamp.h != distance + 1:
             return Violation(
                 "T_i(s).h = distance + 1",

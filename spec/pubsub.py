@@ -91,15 +91,21 @@ def family(
     """
     definition = KNOWN_PROTOCOLS[protocol]
     rules = Rules(
-        readings,
-        dict(matching),
-        definition.timestamps,
-        definition.queues,
-        definition.names_subscribers,
+        readings=readings,
+        matching=dict(matching),
+        timestamps=definition.timestamps,
+        queues=definition.queues,
+        names_subscribers=definition.names_subscribers,
     )
     handlers = behaviour(definition, algorithms)
     return Family(
-        definition, handlers, rules, tuple(subscribers), tuple(publishers), returns, at_once
+        protocol=definition,
+        acts=handlers,
+        rules=rules,
+        subscribers=tuple(subscribers),
+        publishers=tuple(publishers),
+        returns=returns,
+        at_once=at_once,
     )
 
 
@@ -181,7 +187,8 @@ class Party(Generic[State]):
         for send in sends:
             if not isinstance(send, Note) and node.framed(send[0]):
                 line, frame = frames.send(node.line(send[0]), send[1])
-                node, send = node.with_line(send[0], line), (send[0], frame)
+                node = node.with_line(send[0], line)
+                send = (send[0], frame)
             outgoing.append(send)
         return node, outgoing
 
@@ -210,7 +217,7 @@ class Party(Generic[State]):
         """Retransmit all unacknowledged frames to `other`."""
         return self, [(other, frame) for frame in self.line(other).frames()]
 
-    def noted(self, word: Any) -> Self:
+    def noted(self, word: object) -> Self:
         """Enable or disable a link's retransmission timer, as the `Due` record `word` says."""
         assert isinstance(word, Due)
         line = self.line(word.other)
@@ -246,7 +253,9 @@ class BrokerNode(Party[Broker]):
         return super().answer(own, sends)
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        own, config = self.own, self.family
+        """Run the protocol's handler. A client's publication also creates delivery obligations."""
+        own = self.own
+        config = self.family
         obligations = []
         is_publication = config.notes and isinstance(message, Pub)
         if is_publication and (sender in config.publishers or sender in config.subscribers):
@@ -269,7 +278,9 @@ class BrokerNode(Party[Broker]):
         They are those with a matching routing entry at this broker right now.
         """
         assert isinstance(message, Pub)
-        i, rules, e = self.own, self.family.rules, message.event
+        i = self.own
+        rules = self.family.rules
+        e = message.event
         matching = tuple(sorted({f for f, _, _ in i.routing if rules.matches(f, e)}))
         if matching and not rules.names_subscribers:
             return [Note(s, Owed(e, matching)) for s in self.family.subscribers]
@@ -277,7 +288,8 @@ class BrokerNode(Party[Broker]):
         return [Note(s, Owed(e)) for s in subscribers if any(f in matching for f in i.filters(s))]
 
     def link_up(self, other: str) -> Self:
-        i, clients = self.own, self.family
+        i = self.own
+        clients = self.family
         if other in clients.subscribers:
             if clients.replays_by_timestamp:
                 i = timestamp_replay.await_mig(i, SubscriberId(other))
@@ -288,7 +300,8 @@ class BrokerNode(Party[Broker]):
 
     def opened(self, other: BrokerId, instead_of: BrokerId | None) -> tuple[Self, Sends]:
         """Run the protocol's migration from `instead_of` to `other`."""
-        i, migrate = self.own.linked(other), self.family.acts.migrate
+        i = self.own.linked(other)
+        migrate = self.family.acts.migrate
         if migrate is None:
             return self.answer(i)
         return self.answer(*migrate(i, instead_of, other, self.family.rules))
@@ -306,7 +319,8 @@ class BrokerNode(Party[Broker]):
 
     def dropped(self, other: str) -> Broker:
         """Return the local state after the link to `other` has gone down."""
-        i, on_link_down = self.own.unlinked(other), self.family.acts.on_link_down  # type: ignore[arg-type]
+        i = self.own.unlinked(other)  # type: ignore[arg-type]
+        on_link_down = self.family.acts.on_link_down
         return i if on_link_down is None else on_link_down(i, other, self.family.rules)  # type: ignore[arg-type]
 
     def returned(self, other: str, message: Message) -> tuple[Self, Sends]:
@@ -320,9 +334,13 @@ class BrokerNode(Party[Broker]):
 
     def restart(self) -> Self:
         """Return the broker with all its state lost."""
-        return self.with_own(self.family.protocol.broker.fresh(self.own.me, (), (), (), None))
+        return self.with_own(
+            self.family.protocol.broker.fresh(
+                self.own.me, neighbours=(), subscribers=(), publishers=(), parent=None
+            )
+        )
 
-    def noted(self, word: Any) -> Self:
+    def noted(self, word: object) -> Self:
         """Apply a ghost update: a subscriber has left unnoticed, or a timer has changed."""
         if isinstance(word, Gone):
             return self.with_own(self.own.left_by(word.subscriber))
@@ -378,6 +396,7 @@ class SubscriberNode(Client[Subscriber]):
         return self.says(change(self.own, message.filter, self.family.rules))
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
+        """Reconcile the broker's list of filters, or record an event (acknowledged in custody)."""
         if isinstance(message, Filters):
             return self.says(
                 self.family.acts.clients.on_filters(self.own, message, self.family.rules)
@@ -387,17 +406,18 @@ class SubscriberNode(Client[Subscriber]):
         node = self.noted(Received(message.event))
         if message.timestamp:
             node = node.with_own(replace(node.own, last_timestamp=message.timestamp))
-        return node.answer(node.own, [(sender, Got(message.event))] * self.family.in_custody)
+        receipts = [(sender, Got(message.event))] if self.family.in_custody else []
+        return node.answer(node.own, receipts)
 
     def opened(self, other: BrokerId, instead_of: str | None) -> tuple[Self, Sends]:
         """Attach to broker `other`. If `instead_of` is ANEW, decline the missed events."""
-        attach, rules = self.family.acts.clients.attach, self.family.rules
-        return self.says(attach(self.own, other, rules, anew=instead_of == ANEW))
+        attach = self.family.acts.clients.attach
+        return self.says(attach(self.own, other, self.family.rules, anew=instead_of == ANEW))
 
     def link_down(self, other: str) -> Self:
         return self.hung_up(self.family.acts.clients.detach(self.own))
 
-    def noted(self, word: Any) -> Self:
+    def noted(self, word: object) -> Self:
         """Record that an event is due or has arrived. A reliability layer discards duplicates."""
         s = self.own
         match word:

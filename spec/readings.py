@@ -54,7 +54,7 @@ READINGS: tuple[Reading, ...] = (
         "TR19 Alg. 1 l.17–19",
         "is an event for a down interface queued once per matching entry, or once per subscriber?",
         ("per-entry", "per-subscriber"),
-        "per-subscriber",
+        amended="per-subscriber",
     ),
     Reading(
         "flush",
@@ -79,21 +79,21 @@ READINGS: tuple[Reading, ...] = (
         "TR19 Alg. 4 l.20, Alg. 1 l.28, RP16 Alg. 2 l.24",
         "does MIG stop at the previous broker that it names, or where the old route ends?",
         ("named-broker", "routing-table"),
-        "routing-table",
+        amended="routing-table",
     ),
     Reading(
         "stale-mig",
         "TR19 Alg. 4 l.13, Alg. 7 l.48",
         "is a MIG or BSUB with an older t dropped, or answered with BSUB?",
         ("drop", "answer"),
-        "answer",
+        amended="answer",
     ),
     Reading(
         "guard-hop",
         "TR19 Alg. 4 l.1, 7, 13",
         "does the freshness guard compare the message's h, or the h + 1 that would be stored?",
         ("message", "path"),
-        "path",
+        amended="path",
     ),
     Reading(
         "hop-test",
@@ -101,14 +101,14 @@ READINGS: tuple[Reading, ...] = (
         "for equal t, does BMIG compare its own h or the path length h + h_j + 1, or is it "
         "rejected only by the home broker?",
         ("message", "path", "home"),
-        "home",
+        amended="home",
     ),
     Reading(
         "newer-child",
         "TR19 Alg. 6 l.16–19",
         "is a child with a newer timestamp in BMIG rerouted at once, or after the reply to BQUERY?",
         ("reroute-now", "await-answer"),
-        "await-answer",
+        amended="await-answer",
     ),
     Reading(
         "old-set",
@@ -116,7 +116,7 @@ READINGS: tuple[Reading, ...] = (
         "does O hold the subscribers routed through the old parent, or those without a live next "
         "hop?",
         ("parent", "dead-hop"),
-        "dead-hop",
+        amended="dead-hop",
     ),
     Reading(
         "children",
@@ -136,7 +136,7 @@ READINGS: tuple[Reading, ...] = (
         "TR19 Alg. 7 l.59",
         "is the BSUB for s suppressed if its receiver is the next hop for s?",
         ("off", "on"),
-        "on",
+        amended="on",
     ),
     Reading(
         "return-to",
@@ -144,14 +144,14 @@ READINGS: tuple[Reading, ...] = (
         "is an undelivered PUB kept for the subscribers now routed through that interface, or for"
         " its original targets?",
         ("table", "original"),
-        "original",
+        amended="original",
     ),
     Reading(
         "on-return",
         "TR19 §5",
         "is an undelivered event queued, or rerouted at once if a next hop is up?",
         ("queue", "reroute"),
-        "reroute",
+        amended="reroute",
     ),
     Reading(
         "reroot",
@@ -216,24 +216,24 @@ READINGS: tuple[Reading, ...] = (
         "does a broker follow the first sender of a round, or wait half a round for its current "
         "next hop?",
         ("first", "patient"),
-        "patient",
-        HEARTBEATS,
+        amended="patient",
+        only=HEARTBEATS,
     ),
     Reading(
         "broadcast",
         "TR19 §4",
         "is a heartbeat also forwarded to its sender?",
         ("all", "all-but-source"),
-        "all-but-source",
-        HEARTBEATS,
+        amended="all-but-source",
+        only=HEARTBEATS,
     ),
     Reading(
         "stale",
         "TR19 §4, silent",
         "is a heartbeat accepted if it is older than the leader timeout?",
         ("taken", "refused"),
-        "refused",
-        HEARTBEATS,
+        amended="refused",
+        only=HEARTBEATS,
     ),
     Reading(
         "old-link",
@@ -241,8 +241,8 @@ READINGS: tuple[Reading, ...] = (
         "when a tree link closes between brokers still in range, do its in-flight messages fail "
         "with it, all arrive, or arrive with only the events handled?",
         ("falls", "drains", "numbered"),
-        "numbered",
-        HEARTBEATS,
+        amended="numbered",
+        only=HEARTBEATS,
     ),
     Reading(
         "short-break",
@@ -250,8 +250,8 @@ READINGS: tuple[Reading, ...] = (
         "is it a migration if the link to the next hop goes down and recovers before a round is "
         "missed?",
         ("unnoticed", "migrates"),
-        "migrates",
-        HEARTBEATS,
+        amended="migrates",
+        only=HEARTBEATS,
     ),
     Reading(
         "path-change",
@@ -284,8 +284,7 @@ ABLATIONS: dict[str, Reading] = {
         f"MFTR {lines}",
         f"deprecated: {text}",
         ("in", "taken-out"),
-        None,
-        (REPAIRED,),
+        only=(REPAIRED,),
         omit_if_printed=True,
     )
     for name, lines, text in (

@@ -53,7 +53,8 @@ def neighbour_towards(
     i: Broker, s: SubscriberId, besides: Interface | None = None
 ) -> BrokerId | None:
     """Return broker i's next hop for subscriber s, if that is a neighbour other than `besides`."""
-    return next((b for y in i.next_hops(s) for b in i.neighbours if b == y != besides), None)
+    hops = (y for y in i.next_hops(s) if y != besides)
+    return next((b for y in hops for b in i.neighbours if b == y), None)
 
 
 class EndlessStep(Exception):

@@ -167,8 +167,10 @@ class Broker:
 
     def with_queue(self, s: SubscriberId, events: Iterable[EventId]) -> Self:
         """Replace the queue of s: Q_i(s) ← events."""
-        queue, k = tuple(events), bisect(self.queues, (s,))
-        before, after = self.queues[:k], self.queues[k + bool(self.queue(s)) :]
+        queue = tuple(events)
+        k = bisect(self.queues, (s,))  # (s,) sorts just before any entry of s
+        before = self.queues[:k]
+        after = self.queues[k + 1 :] if self.queue(s) else self.queues[k:]
         return replace(self, queues=(*before, (s, queue), *after) if queue else before + after)
 
     def enqueued(self, e: EventId, s: SubscriberId) -> Self:
@@ -205,12 +207,8 @@ class Broker:
     def left_by(self, s: SubscriberId, *messages: Message) -> Self:
         """Record that s has left unnoticed, and that these messages are in flight to it."""
         others = (item for item in self.unreached if item[0] != s)
-        return replace(
-            self,
-            unreached=tuple(
-                sorted((*others, (s, (*self.in_flight_to(s), *messages))), key=lambda item: item[0])
-            ),
-        )
+        entry = (s, (*self.in_flight_to(s), *messages))
+        return replace(self, unreached=tuple(sorted((*others, entry), key=lambda item: item[0])))
 
     def in_flight_to(self, s: Interface) -> tuple[Message, ...]:
         """Return the messages sent to s since it left unnoticed."""

@@ -1,8 +1,19 @@
-"""Line-by-line transcriptions of the published algorithms, one module per algorithm.
+"""Algorithms 1–7 of the technical report TR19, transcribed line by line as pure functions.
+
+    1  alg1_mobile_clients       Simple Routing with mobile clients
+    2  alg2_replay               replay of queued events
+    3  alg3_mobile_brokers       Simple Routing with mobile brokers
+    4  alg4_timestamped_clients  mobile clients with timestamps
+    5  alg5_migrate              a broker migrates, and sends BMIG
+    6  alg6_bmig                 a broker receives BMIG
+    7  alg7_consistency          BQUERY and BSUB repair inconsistent routing tables
+
+`clients.py` and `returns.py` add what the papers describe only in prose: the behaviour of clients,
+and the handling of undelivered events.
 
 Functions follow the paper's order and notation: broker `i` handles message `m` from interface `z`.
 Each guard and effect ends in a tag with its line number in the paper (`# l.16`), and `NOT_MODELLED`
-lists the remaining lines. Each ambiguous passage is a named reading (`readings.py`).
+lists the remaining lines. Each ambiguous passage is a named reading (`spec/readings.py`).
 
 `checker/pubsub/coverage/` parses the tags and the first paragraph of each module docstring, and its
 mutants quote source text and function names from these modules.

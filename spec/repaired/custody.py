@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from roamcheck.spec.messages import Done, EventId, Interface, Message, PubFor, SubscriberId
+from roamcheck.spec.messages import Done, EventId, Got, Interface, PubFor, SubscriberId
 from roamcheck.spec.rules import Reaction, Rules
 from roamcheck.spec.state import Send
 
@@ -35,16 +35,12 @@ def redirect(
 ) -> ArrowBroker:
     """Record that the unacknowledged event e for subscriber s now goes to y instead of x."""
     moved = {
-        with_destination(record, y)
+        record._replace(to=y)
         if (record.event, record.subscriber, record.to) == (e, s, x)
         else record
         for record in i.custody
     }
     return replace(i, custody=tuple(sorted(moved)))
-
-
-def with_destination(record: Kept, y: Interface) -> Kept:
-    return record._replace(to=y)
 
 
 def is_pending(i: ArrowBroker, e: EventId, s: SubscriberId, y: Interface) -> bool:
@@ -63,9 +59,9 @@ def release(i: ArrowBroker, e: EventId, s: SubscriberId) -> Reaction:
     return Reaction(i, tuple(Send(z, Done(e, s)) for z in upstream))
 
 
-def on_got(i: ArrowBroker, s: SubscriberId, m: Message, rules: Rules) -> Reaction:
+def on_got(i: ArrowBroker, s: SubscriberId, m: Got, rules: Rules) -> Reaction:
     """Handle GOT(e), a subscriber's acknowledgement."""
-    return release(i, m.event, s)  # type: ignore[union-attr]
+    return release(i, m.event, s)
 
 
 def on_done(i: ArrowBroker, z: Interface, m: Done, rules: Rules) -> Reaction:

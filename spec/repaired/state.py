@@ -70,7 +70,8 @@ class ArrowBroker(Broker):
 
     def direction(self, s: SubscriberId) -> Interface | None:
         """Return the next hop towards subscriber s, or None if s is unknown."""
-        hops, k = self.directions, bisect(self.directions, (s,))
+        hops = self.directions
+        k = bisect(self.directions, (s,))
         return hops[k][1] if k < len(hops) and hops[k][0] == s else None
 
     def with_direction(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
@@ -83,7 +84,7 @@ class ArrowBroker(Broker):
             self,
             directions=directions,
             came=arrivals,
-            routing=_replace_entries((s, self.filters(s), z), self.routing),
+            routing=_replace_entries(self.routing, s, self.filters(s), z),
         )
 
     def arrival(self, s: SubscriberId) -> int:
@@ -112,7 +113,7 @@ class ArrowBroker(Broker):
         """Replace the filters of s, which must have a next hop."""
         z = self.direction(s)
         assert z is not None
-        return replace(self, routing=_replace_entries((s, tuple(filters), z), self.routing))
+        return replace(self, routing=_replace_entries(self.routing, s, filters, z))
 
     def with_stamp(self, s: SubscriberId, t: int, h: int = 1) -> Self:
         """Set the filter version T_i(s) ← t. The hop count is ignored."""
@@ -163,21 +164,13 @@ class ArrowBroker(Broker):
 
     def with_line(self, z: Interface, line: Line) -> Self:
         """Replace this broker's end of the acknowledged link to z."""
-        return replace(
-            self,
-            lines=tuple(
-                sorted(
-                    [*(item for item in self.lines if item[0] != z), (z, line)],
-                    key=lambda item: item[0],
-                )
-            ),
-        )
+        others = (item for item in self.lines if item[0] != z)
+        return replace(self, lines=tuple(sorted((*others, (z, line)), key=lambda item: item[0])))
 
 
 def _replace_entries(
-    subscription: tuple[SubscriberId, Iterable[FilterId], Interface], routing: tuple[Entry, ...]
+    routing: tuple[Entry, ...], s: SubscriberId, filters: Iterable[FilterId], z: Interface
 ) -> tuple[Entry, ...]:
-    """Replace a subscriber's entries in `routing`, given as (subscriber, filters, next hop)."""
-    s, filters, z = subscription
+    """Replace the entries of subscriber s by one for each filter, with next hop z."""
     others = (entry for entry in routing if entry.subscriber != s)
     return tuple(sorted((*others, *(Entry(f, z, s) for f in set(filters)))))

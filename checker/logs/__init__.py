@@ -1,7 +1,7 @@
 """Trace validation: decide whether the logs of running nodes are an execution of the model.
 
-Each log orders only its own node's events. `search` looks for an interleaving that the model
-allows, `matching` compares one step with log lines, and `validation` checks the properties.
-For a network with faults, TCP or time, `fault_search` also places the unlogged steps, and
-`evidence` decides whether a violation depends on where.
+Each log orders only its own node's events. `best_first` looks for an interleaving that the model
+allows, and places the steps that no log records. `selection` picks the steps to try, and `matching`
+compares one step with log lines. `validation` checks the properties, and `evidence` decides whether
+a violation depends on where the unlogged faults are placed.
 """

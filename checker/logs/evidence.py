@@ -16,20 +16,19 @@ from roamcheck.checker.explorer.sampling.monitor import Monitor
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.values.snapshot import Snapshot
 
-from .fault_search import Exploration, FaultSearch, Visit
+from .best_first import GRACE_SECONDS, Frontier, LogMatch, LogSearch, Visit
 from .matching import Cursor, Match, MonitorFailure
-from .search import GRACE_SECONDS, LogMatch
 
 
 def find_replacements(
-    search: FaultSearch, explanation: LogMatch, violated: Collection[str]
+    search: LogSearch, explanation: LogMatch, violated: Collection[str]
 ) -> tuple[dict[str, LogMatch], list[str]]:
     """Return a matching execution that satisfies each property, and those left undecided."""
     replacements, undecided = {}, []
     for prop in search.model.properties:
         if prop.name in violated and not is_recorded(search, explanation, prop):
             search.deadline = max(search.deadline, monotonic() + GRACE_SECONDS)
-            others = SatisfyingSearch(search, prop)
+            others = SatisfyingFrontier(search, prop)
             if (replacement := others.replacement(explanation)) is not None:
                 replacements[prop.name] = replacement
             elif others.gave_up:
@@ -37,7 +36,7 @@ def find_replacements(
     return replacements, undecided
 
 
-def is_recorded(search: FaultSearch, match: LogMatch, prop: Property) -> bool:
+def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
     """Return whether the logged `changes` spell out the violation, which saves the search.
 
     They determine each state of a single node, and the last state of all nodes.
@@ -67,7 +66,7 @@ def is_recorded(search: FaultSearch, match: LogMatch, prop: Property) -> bool:
     return (is_invariant or is_final) and is_violated()
 
 
-def known_initial_slots(search: FaultSearch) -> set[int]:
+def known_initial_slots(search: LogSearch) -> set[int]:
     """Return the slots of the nodes that have one initial state and can log all their changes."""
     layout, slots = search.layout, set()
     for name in search.logs:
@@ -78,23 +77,28 @@ def known_initial_slots(search: FaultSearch) -> set[int]:
     return slots
 
 
-def is_whole_run(search: FaultSearch, match: LogMatch) -> bool:
+def is_whole_run(search: LogSearch, match: LogMatch) -> bool:
+    """Return whether the match accounts for everything that the nodes ever did."""
     return match.is_complete and not match.pending and search.have_logs_ended
 
 
-class SatisfyingSearch(Exploration):
+class SatisfyingFrontier(Frontier):
     """Explores only the matching executions that satisfy one property."""
 
-    def __init__(self, search: FaultSearch, prop: Property) -> None:
+    max_stride = 1  # the monitor must observe every state
+
+    def __init__(self, search: LogSearch, prop: Property) -> None:
         super().__init__(search)
-        self.search, self.prop = search, prop
+        self.prop = prop
         self.monitor = Monitor(LazyGraph(replace(search.model, properties=(prop,))))
         self.visible_slots = {slot for predicate in prop.predicates for slot in predicate.reads}
 
     def key(self, visit: Visit) -> Hashable | None:
+        """Prune a visit that violates the property. Open obligations are part of the key."""
         monitor = self.monitor
         monitor.findings.clear()
-        monitor.waiting = visit.history = {**visit.parent.history} if visit.parent else {}
+        inherited = visit.parent.waiting if visit.parent else None
+        monitor.waiting = visit.waiting = dict(inherited or {})
         monitor.observe(monitor.graph.node_of(tuple(visit.cursor.state)))
         return None if monitor.findings else (super().key(visit), frozenset(monitor.waiting))
 

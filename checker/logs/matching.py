@@ -18,7 +18,6 @@ from roamcheck.model.interface import (
     State,
     Step,
     StepContext,
-    StepKind,
     evaluate_step,
     failed_guard,
 )
@@ -28,7 +27,7 @@ from roamcheck.model.runtime.log import RAISED, LogCodec, actor_of, log_line
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.values.identity import ExactTuple
 
-from .reader import Line, Log
+from .reader import LogLine, NodeLog
 
 MAX_CACHED_STEPS = 100_000
 SINGLE_NODE_ACTIONS = {  # action: its log event, and the arguments that name node and peer
@@ -54,7 +53,7 @@ class Match(NamedTuple):
     step: int
     context: StepContext
     budget: tuple[int, Any] | None  # the budget's slot and its value after the step
-    lines: tuple[tuple[str, Line], ...]  # the consumed log lines, with their nodes
+    lines: tuple[tuple[str, LogLine], ...]  # the consumed log lines, with their nodes
 
 
 class Mismatch(NamedTuple):
@@ -69,7 +68,7 @@ class Divergence(NamedTuple):
 
     matched: int  # the number of lines matched so far
     node: str
-    line: Line
+    line: LogLine
     reason: str
     step: int
     state: State  # before the step
@@ -104,7 +103,7 @@ class Matcher:
         model: Model,
         layout: NodeLayout,
         terms: LogCodec,
-        logs: Mapping[str, Log],
+        logs: Mapping[str, NodeLog],
     ) -> None:
         self.model, self.layout, self.terms, self.logs = model, layout, terms, logs
         # The values of a scenario have fixed types, so Python's faster equality is exact.
@@ -116,36 +115,8 @@ class Matcher:
         self.exception = next(filter(None, map(logged_exception, logs.values())), None)
         self.divergence: Divergence | None = None  # the one after the most matched lines
         self.steps: dict[tuple[str, ...], list[int]] = {}
-        self.nonlocal_steps: list[int] = []  # moves and unlogged steps
-        self.required_moves = [
-            number
-            for number, step in enumerate(model.steps)
-            if step.kind is StepKind.ENVIRONMENT
-            and (not model.declares_quiescence or "move" in dict(step.arguments))
-        ]
-        self.commuting_steps = set[int]()  # they change no links
-        self.loss_steps = {
-            tuple(value for _, value in step.arguments): number
-            for number, step in enumerate(model.steps)
-            if step.action == "lose" and len(step.arguments) == 2 and layout.policy.is_fifo
-        }
-        links = {layout.slot[name] for name in (GROUND, *layout.channels) if name in layout.slot}
-        # A crashed node drops messages without logging them.
-        crashing = {
-            dict(step.arguments).get("who") for step in model.steps if step.action == "crash"
-        }
         for number, step in enumerate(model.steps):
             self.steps.setdefault(self.key(step), []).append(number)
-            is_local = is_single_node_step(step)
-            node = self.key(step)[1]
-            may_drop = node in crashing and not isinstance(layout, World)
-            if not is_local or node not in logs or may_drop:
-                self.nonlocal_steps.append(number)
-            ends = tuple(value for _, value in step.arguments[:2])
-            if step.action == "deliver" and ends in self.loss_steps:
-                continue  # an equal message may have been lost before it
-            if is_local or step.action == "notice" or links.isdisjoint(step.footprint.reads):
-                self.commuting_steps.add(number)
 
     def key(self, step: Step) -> tuple[str, ...]:
         """Return the key under which `candidate_steps` finds this step."""
@@ -167,7 +138,7 @@ class Matcher:
         has_heartbeats = isinstance(self.layout, World) and self.layout.scenario.overlay is not None
         return has_heartbeats and step.serves == self.layout.slot[GROUND]
 
-    def candidate_steps(self, node: str, line: Line) -> Iterable[int]:
+    def candidate_steps(self, node: str, line: LogLine) -> Iterable[int]:
         """Return the steps that could have produced a node's log line."""
         data, find = line.data, self.steps.get
         match line.do:
@@ -190,7 +161,7 @@ class Matcher:
     def initial_cursor(self, index: int) -> Cursor:
         return Cursor(0, dict.fromkeys(self.logs, (0, 0)), [*self.model.initial_states[index]])
 
-    def next_line(self, cursor: Cursor, node: str) -> Line | None:
+    def next_line(self, cursor: Cursor, node: str) -> LogLine | None:
         return self.logs[node].line(*cursor.positions[node])
 
     def try_step(self, cursor: Cursor, number: int) -> Match | Mismatch | str:
@@ -356,7 +327,7 @@ def is_single_node_step(step: Step) -> bool:
     return step.action in SINGLE_NODE_ACTIONS
 
 
-def logged_exception(log: Log) -> str | None:
+def logged_exception(log: NodeLog) -> str | None:
     """Return the traceback with which `run` ends the log of a node whose handler raised."""
     position = log.text.rfind(f'"{RAISED}"'.encode())
     if position < 0:

@@ -29,7 +29,7 @@ KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in ACTION_KEYS.items
 KEYS |= {do: KEYS[do] | {"connection"} for do in CONNECTION_HANDLERS}
 
 
-class Line(NamedTuple):
+class LogLine(NamedTuple):
     """One event of a log."""
 
     number: int  # from 1
@@ -38,7 +38,7 @@ class Line(NamedTuple):
     next_offset: int
 
 
-class Log:
+class NodeLog:
     """One node's log, with access by byte offset."""
 
     def __init__(self, path: Path, valid_names: Mapping[str, Collection[str]]) -> None:
@@ -48,10 +48,10 @@ class Log:
         # A log without an `end` event is a prefix of what the node did.
         self.last_offset, last_event = find_last_event(self.text)
         self.ended = last_event.get("do") == "end"
-        self.last_read: tuple[int, Line | None] = (-1, None)
+        self.last_read: tuple[int, LogLine | None] = (-1, None)
         self.parsed: dict[bytes, Mapping[str, Any]] = {}
 
-    def line(self, offset: int, number: int) -> Line | None:
+    def line(self, offset: int, number: int) -> LogLine | None:
         """Return the first event from `offset` on, or None at the end. Raises FileError.
 
         `number` is the number of the line before that offset.
@@ -60,13 +60,13 @@ class Log:
             self.last_read = offset, self.next_line(offset, number)
         return self.last_read[1]
 
-    def lines(self) -> Iterator[Line]:
+    def lines(self) -> Iterator[LogLine]:
         line = self.next_line(0, 0)
         while line is not None:
             yield line
             line = self.next_line(line.next_offset, line.number)
 
-    def next_line(self, offset: int, number: int) -> Line | None:
+    def next_line(self, offset: int, number: int) -> LogLine | None:
         """Parse the next event, skipping blank lines and comments."""
         while offset < len(self.text):
             end = self.text.find(b"\n", offset)
@@ -91,7 +91,7 @@ class Log:
                     if offset < self.last_offset:
                         raise self.error(number, "events follow `end`", "it must be the last line")
                     return None
-                return Line(number, data["do"], data, next_offset)
+                return LogLine(number, data["do"], data, next_offset)
             offset = next_offset
         return None
 
@@ -174,7 +174,7 @@ def find_last_event(text: bytes | mmap.mmap) -> tuple[int, Mapping[str, Any]]:
     return 0, {}
 
 
-def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[str, Log]:
+def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[str, NodeLog]:
     """Return the logs in `folder`, by node. Raises FileError."""
     paths = sorted(path for path in folder.glob("*") if path.suffix.lower() == LOG_SUFFIX)
     if not paths:
@@ -186,7 +186,7 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
     if (size := sum(path.stat().st_size for path in paths)) > MAX_TOTAL_BYTES:
         raise FileError(f"{folder}: {size:,} bytes of logs; at most {MAX_TOTAL_BYTES:,} are read")
     nodes = {log_file_name(node): node for node in valid_names["by"]}
-    logs: dict[str, Log] = {}
+    logs: dict[str, NodeLog] = {}
     for path in paths:
         node = nodes.get(path.stem + LOG_SUFFIX, path.stem)  # an unencoded name is accepted too
         if node not in valid_names["by"]:
@@ -195,5 +195,5 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
             raise FileError(
                 f"{path.name}: {logs[node].path.name} is also a log of {node}; keep one"
             )
-        logs[node] = Log(path, valid_names)
+        logs[node] = NodeLog(path, valid_names)
     return logs

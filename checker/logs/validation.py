@@ -31,15 +31,17 @@ from roamcheck.model.runtime.log import log_codec
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.violation import Violation
 
+from .best_first import LogMatch, LogSearch
 from .evidence import find_replacements
-from .fault_search import FaultSearch
-from .fault_steps import has_fault_model
 from .reader import read_logs
-from .search import LogMatch, LogSearch
 
 MAX_CACHED_STATES = 20_000
 MAX_LINES_SHOWN = 3
-BASE_TIMEOUT, MIN_BYTES_PER_SECOND = 10, 200_000  # the timeout in seconds grows with the logs
+BASE_TIMEOUT = 10  # seconds
+MIN_BYTES_PER_SECOND = 200_000  # the timeout grows with the logs
+# Under another assumption, the states to visit without matching a further line.
+QUICK_STATES = 2_000
+QUICK_FAULT_STATES = 300
 
 
 class Conformance(Enum):
@@ -217,7 +219,7 @@ def validate_model(
         )
     findings = check_properties(model, layout, explanation)
     ambiguous, undecided = list[str](), list[str]()
-    if isinstance(search, FaultSearch):
+    if search.has_fault_model:
         replacements, undecided = find_replacements(search, explanation, findings)
         ambiguous = [*replacements]
         shown = findings.keys() - {*ambiguous, *undecided}
@@ -256,11 +258,10 @@ def match_logs(
 ) -> tuple[LogSearch, LogMatch]:
     """Search for the longest execution of `model` that matches the logs."""
     logs = read_logs(folder, valid_names(layout))
-    search_class = FaultSearch if has_fault_model(layout) else LogSearch
-    search = search_class(model, layout, log_codec(layout), logs)
+    search = LogSearch(model, layout, log_codec(layout), logs)
     size = sum(len(log.text) for log in logs.values())
     if is_quick:
-        search.max_choice_points = search.quick_choice_points
+        search.max_stalled_states = QUICK_FAULT_STATES if search.has_fault_model else QUICK_STATES
     search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND
     if monotonic() > deadline:
         return search, LogMatch(0, (), 0, False, True, model.initial_states[0])

@@ -3,7 +3,7 @@
 import json
 from random import Random
 
-from roamcheck.checker.logs.search import LogMatch
+from roamcheck.checker.logs.best_first import LogMatch
 from roamcheck.checker.logs.validation import check_properties
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.interface import Disabled, fire, step_input

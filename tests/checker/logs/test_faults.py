@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from roamcheck import Network, check, load, validate
-from roamcheck.checker.logs.fault_search import FaultSearch
+from roamcheck.checker.logs.best_first import LogSearch
 from roamcheck.checker.logs.marker import add_marker, append_log
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.checker.storage.files import FileError
@@ -179,12 +179,12 @@ def test_violation_is_reported_only_if_every_matching_execution_has_it(tmp_path)
 def test_violation_is_undecided_if_the_search_for_another_execution_gives_up(
     tmp_path, monkeypatch, roamcheck
 ):
-    def best_match(search, find=FaultSearch.best_match):
+    def best_match(search, find=LogSearch.best_match):
         match = find(search)
-        search.max_choice_points = 1
+        search.max_stalled_states = 1
         return match
 
-    monkeypatch.setattr(FaultSearch, "best_match", best_match)
+    monkeypatch.setattr(LogSearch, "best_match", best_match)
     result = validate_alarms(tmp_path, 19)
     assert (result.exit_code, result.undecided, result.violations) == (3, ("b_first",), {})
     with pytest.raises(pytest.fail.Exception, match="b_first may be violated"):
@@ -192,7 +192,7 @@ def test_violation_is_undecided_if_the_search_for_another_execution_gives_up(
 
 
 def test_search_that_gives_up_does_not_reject_the_logs(tmp_path, monkeypatch):
-    monkeypatch.setattr(FaultSearch, "max_choice_points", 1)
+    monkeypatch.setattr(LogSearch, "max_stalled_states", 1)
     result = validate_alarms(tmp_path, 20)
     assert (result.verdict, result.explanation.gave_up) == (Conformance.UNFINISHED, True)
 

@@ -1,4 +1,9 @@
-"""Select the steps to try against the logs of a network with faults, TCP or time."""
+"""Select the steps to try at a position in the logs.
+
+Trying every step everywhere would enumerate all interleavings. So steps are tried in stages, the
+likeliest first, and a persistent set replaces all stages where one is known: a step that is local
+to a node and matches its next line usually gains nothing by waiting for other nodes.
+"""
 
 from __future__ import annotations
 
@@ -10,13 +15,15 @@ from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
 from roamcheck.model.compiler.faults.tcp import Tcp
 from roamcheck.model.compiler.faults.time import Time
-from roamcheck.model.compiler.layout import NodeLayout, SlotName
+from roamcheck.model.compiler.layout import GROUND, NodeLayout, SlotName
 from roamcheck.model.interface import Model, Step
+from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.log import LogCodec
 
-from .matching import Cursor, Match, is_single_node_step
-from .reader import Line, Log
-from .search import LogSearch
+from .matching import Cursor, Match, Matcher, Mismatch, is_single_node_step
+from .reader import LogLine, NodeLog
+
+UNLOGGED_FAULTS = (Crashes, Disconnects, Partitions, Tcp, Time)
 
 
 class Stage(IntEnum):
@@ -27,23 +34,19 @@ class Stage(IntEnum):
     FAULT = 2
 
 
-def has_fault_model(layout: NodeLayout) -> bool:
-    kinds = Crashes, Disconnects, Partitions, Tcp, Time
-    return any(isinstance(fault, kinds) for fault in layout.faults)
-
-
-class FaultSteps(LogSearch):
+class StepSelector(Matcher):
     """Yields the matching steps of each stage, and applies partial-order reduction."""
 
     def __init__(
-        self, model: Model, layout: NodeLayout, terms: LogCodec, logs: Mapping[str, Log]
+        self, model: Model, layout: NodeLayout, terms: LogCodec, logs: Mapping[str, NodeLog]
     ) -> None:
         super().__init__(model, layout, terms, logs)
+        self.has_fault_model = any(isinstance(fault, UNLOGGED_FAULTS) for fault in layout.faults)
         self.is_tcp = any(isinstance(fault, Tcp) for fault in layout.faults)
         nodes = [node for node in layout.nodes if node not in layout.monitors]
         self.sees_losses = any(layout.has_handler(node, "returned") for node in nodes)
         # Notes, and timers that wait for an empty channel, make local steps depend on each other.
-        self.are_nodes_independent = all(
+        self.are_nodes_independent = not isinstance(layout, World) and all(
             node in logs
             and not layout.has_handler(node, "noted")
             and not any(
@@ -61,17 +64,34 @@ class FaultSteps(LogSearch):
             for number, step in enumerate(model.steps)
             if step.action == "crash" and (node := dict(step.arguments).get("who", "")) in logs
         }
+        self.loss_steps = {  # by FIFO channel
+            tuple(value for _, value in step.arguments): number
+            for number, step in enumerate(model.steps)
+            if step.action == "lose" and len(step.arguments) == 2 and layout.policy.is_fifo
+        }
+        self.commuting_steps = {n for n, step in enumerate(model.steps) if self.commutes(step)}
+
+    def commutes(self, step: Step) -> bool:
+        """Return whether a greedy search takes the step as soon as it matches."""
+        if is_single_node_step(step):
+            return True
+        if self.has_fault_model:
+            return False
+        slot = self.layout.slot
+        links = {slot[name] for name in (GROUND, *self.layout.channels) if name in slot}
+        return step.action == "notice" or links.isdisjoint(step.footprint.reads)
 
     def is_redundant_loss(self, step: Step) -> bool:
         """Return whether the step loses a message that could as well be lost at the head."""
         return step.action == "lose" and "way" in dict(step.arguments) and not self.sees_losses
 
-    def next_lines(self, cursor: Cursor) -> list[tuple[str, Line]]:
+    def next_lines(self, cursor: Cursor) -> list[tuple[str, LogLine]]:
         """Return each log's next line. Deliveries come first, which keeps channels short."""
         lines = [(node, line) for node in self.logs if (line := self.next_line(cursor, node))]
         return sorted(lines, key=lambda entry: (entry[1].do != "take", entry[1].number))
 
     def matching(self, cursor: Cursor, numbers: Iterable[int]) -> Iterator[Match]:
+        """Yield the matches of those steps among `numbers` that agree with the logs."""
         for number in numbers:
             if number in self.crash_steps:
                 line = self.next_line(cursor, self.crash_steps[number])
@@ -80,7 +100,8 @@ class FaultSteps(LogSearch):
             if isinstance(match := self.try_step(cursor, number), Match):
                 yield match
 
-    def logged_matches(self, cursor: Cursor, node: str, line: Line) -> list[Match]:
+    def logged_matches(self, cursor: Cursor, node: str, line: LogLine) -> list[Match]:
+        """Return the steps that consume the node's next line."""
         matches = self.matching(cursor, self.candidate_steps(node, line))
         return [match for match in matches if match.lines]
 
@@ -95,14 +116,28 @@ class FaultSteps(LogSearch):
 
         `is_greedy` assumes that of every local step, and so may miss an execution.
         """
-        for node, line in () if self.is_timed else self.next_lines(cursor):
+        if self.is_timed:
+            return  # no step commutes with a tick
+        lines = self.next_lines(cursor)
+        for node, line in lines:
             if is_greedy or self.is_independent(cursor, node, line):
                 matches = self.logged_matches(cursor, node, line)
-                steps = [self.model.steps[match.step] for match in matches]
-                if matches and all(map(is_single_node_step, steps)):
+                steps = [match.step for match in matches]
+                if is_greedy:
+                    do_commute = self.commuting_steps.issuperset(steps)
+                else:
+                    do_commute = all(is_single_node_step(self.model.steps[n]) for n in steps)
+                if matches and do_commute:
                     yield matches
+        if is_greedy and not self.has_fault_model:
+            # A delivery that does not match may follow a loss. Losing messages on one channel at
+            # a time avoids trying every combination of losses.
+            for node, line in lines:
+                loss = self.loss_steps.get((line.data["from"], node)) if line.do == "take" else None
+                if loss is not None and (losses := [*self.matching(cursor, [loss])]):
+                    yield losses
 
-    def is_independent(self, cursor: Cursor, node: str, line: Line) -> bool:
+    def is_independent(self, cursor: Cursor, node: str, line: LogLine) -> bool:
         """Return whether a local step that matches the line gains nothing by waiting."""
 
         def value(name: SlotName) -> object:
@@ -120,3 +155,37 @@ class FaultSteps(LogSearch):
     def is_assumed(self, match: Match) -> bool:
         """Return whether a handler runs in the step although no log records it."""
         return not match.lines and bool(match.context.events)
+
+    def mismatches(self, cursor: Cursor) -> list[tuple[str, LogLine, str]]:
+        """Return why each node's next line matches no step, the most specific reason first."""
+        divergence = self.divergence
+        specific = [(divergence.node, divergence.line, divergence.reason)] if divergence else []
+        vague = []
+        for node in self.logs:
+            line = self.next_line(cursor, node)
+            if line is None or (divergence and node == divergence.node):
+                continue
+            reason, is_at_fault = self.explain_mismatch(cursor, node, line)
+            if is_at_fault:
+                specific.append((node, line, reason))
+            else:
+                vague.append((node, line, reason))
+        return specific + vague
+
+    def explain_mismatch(self, cursor: Cursor, node: str, line: LogLine) -> tuple[str, bool]:
+        """Return why the line matches no step, and whether the line itself is wrong.
+
+        If it is not, the node may only be waiting for another whose log is wrong.
+        """
+        if line.do == "act":
+            return f"in the model, {node} cannot perform this action here", True
+        reasons = []
+        for number in self.candidate_steps(node, line):
+            attempt = self.try_step(cursor, number)
+            if isinstance(attempt, Mismatch):
+                if attempt.node == node:
+                    return attempt.reason, True
+                reasons.append(f"{attempt.node} logs another event first")
+            elif isinstance(attempt, str):
+                reasons.append(attempt)
+        return reasons[0] if reasons else "the peer's log has no matching event", False

@@ -1,0 +1,407 @@
+"""Best-first search for an execution of the model that produces the logs.
+
+A state of the search is a position in each log together with a state of the model. Losses, faults
+and ticks leave no log line, so they may belong anywhere. The search continues from the state that
+has matched the most lines with the fewest faults; on valid logs it therefore rarely backtracks.
+
+A greedy pass comes first. It assumes that local steps of different nodes commute, which budgets,
+timers and faults can make false. If it fails, an exact pass drops that assumption.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from heapq import heappop, heappush
+from itertools import count, islice
+from math import inf
+from time import monotonic
+
+from roamcheck.checker.explorer.sampling.lazy_graph import StateNode
+from roamcheck.checker.verdicts.failures import is_handler_failure, summarize
+from roamcheck.model.compiler.text import ADDRESS
+from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
+from roamcheck.model.pubsub.world import World
+from roamcheck.nodes.values.identity import ExactTuple
+
+from .matching import Cursor, Match, MonitorFailure, copy_cursor, is_single_node_step
+from .reader import LogLine
+from .selection import Stage, StepSelector
+
+# Limits on the states visited since a further line last matched.
+MAX_STALLED_STATES = 100_000
+MAX_GREEDY_STATES = 2_000  # of the greedy pass with a fault model, where the exact pass decides
+MAX_EXACT_STATES = 3_000  # of the exact pass without one, where the greedy pass decides
+
+GRACE_SECONDS = 2  # to match one more line
+MAX_FINISHING_STATES = 3_000  # once all lines match but steps are still pending
+ASSUMED_STEPS_PER_LINE = 4  # this many cost as much as a line gains, since they may never end
+LONG_LOG_LINES = 1_000  # from here on, a run of forced steps is stored as one visit
+
+
+@dataclass(frozen=True, slots=True)
+class LogMatch:
+    """The longest execution found that agrees with the logs."""
+
+    initial: int
+    steps: tuple[int, ...]
+    lines: int  # matched
+    is_complete: bool  # every line is matched
+    gave_up: bool  # a limit stopped the search
+    last: State
+    pending: tuple[str, ...] = ()  # fair steps that are still enabled after the last line
+    # For each node with an unmatched line: the node, the line and the reason.
+    mismatches: tuple[tuple[str, LogLine, str], ...] = ()
+
+    @property
+    def rank(self) -> tuple[bool, int, bool]:
+        """Greater for a better match."""
+        return self.is_complete, self.lines, not self.pending
+
+
+@dataclass(slots=True)
+class Visit:
+    """A node of the search tree."""
+
+    cursor: Cursor
+    parent: Visit | None
+    initial: int  # the index of the initial state
+    steps: list[int] = field(default_factory=list)  # from the parent
+    faults: int = 0
+    assumed: int = 0  # handler calls that no log records, since the last line
+    waiting: dict[int, StateNode] | None = None  # `Monitor.waiting` here, if a property is tracked
+
+    def to_match(self, is_complete: bool) -> LogMatch:
+        """Return the execution from the root of the tree to this visit."""
+        backwards: list[int] = []
+        visit = self
+        while visit.parent is not None:
+            backwards += reversed(visit.steps)
+            visit = visit.parent
+        return LogMatch(
+            initial=self.initial,
+            steps=tuple(reversed(backwards)),
+            lines=self.cursor.matched,
+            is_complete=is_complete,
+            gave_up=False,
+            last=tuple(self.cursor.state),
+        )
+
+
+class Frontier:
+    """Iterates over the distinct pairs of log positions and model state, best first."""
+
+    max_stride = 100  # steps per visit
+
+    def __init__(self, search: LogSearch, is_greedy: bool = False, limit: float = inf) -> None:
+        self.search = search
+        self.is_greedy = is_greedy
+        self.limit = min(limit, search.max_stalled_states)
+        self.most_lines = 0  # that any visit has matched
+        self.queue: list[tuple[int, int, int, Stage, Visit]] = []  # a heap; see `push`
+        self.seen: set[Hashable] = set()
+        self.order = count(0, -1)  # among equals, the newest first
+        self.gave_up = False
+        self.may_speculate = True  # whether to try faults and unrecorded handler calls
+        self.latest: Visit | None = None  # its last step is the culprit if a monitor raises
+
+    def key(self, visit: Visit) -> Hashable | None:
+        """Return what identifies the visit, or None to prune it."""
+        return tuple(visit.cursor.positions.values()), ExactTuple(visit.cursor.state)
+
+    def may_reorder(self, cursor: Cursor, match: Match) -> bool:
+        """Return whether the step may be taken ahead of other nodes' steps."""
+        return True
+
+    def push(self, visit: Visit, stage: Stage) -> None:
+        """Queue a stage of the visit: the most lines first, then the fewest faults."""
+        progress = visit.cursor.matched - visit.assumed // ASSUMED_STEPS_PER_LINE
+        faults = visit.faults + (stage is Stage.FAULT)
+        heappush(self.queue, (-progress, faults, next(self.order), stage, visit))
+
+    def __iter__(self) -> Iterator[Visit]:
+        search = self.search
+        for index in reversed(range(len(search.model.initial_states))):
+            self.push(Visit(search.initial_cursor(index), parent=None, initial=index), Stage.LOGGED)
+        stalled = 0  # visits since a further line last matched
+        while self.queue:
+            _, faults, _, stage, visit = heappop(self.queue)
+            if stage is Stage.LOGGED:  # the visit's first turn
+                if not self.is_new(visit):
+                    continue
+                stalled = 0 if visit.cursor.matched > self.most_lines else stalled + 1
+                self.most_lines = max(self.most_lines, visit.cursor.matched)
+                yield visit
+            if stalled > self.limit or monotonic() > search.deadline:
+                self.gave_up = True
+                return
+            self.expand(visit, stage, faults)
+
+    def is_new(self, visit: Visit) -> bool:
+        """Record the visit, and return whether it is neither pruned nor seen before."""
+        known = len(self.seen)  # comparing sizes hashes the state only once
+        if (key := self.key(visit)) is not None:
+            self.seen.add(key)
+        return len(self.seen) > known
+
+    def expand(self, visit: Visit, stage: Stage, faults: int) -> None:
+        """Queue the successors of one stage, and the visit itself for the next stage."""
+        search = self.search
+        matches = self.persistent_set(visit.cursor) if stage is Stage.LOGGED else None
+        if matches is None:
+            matches = search.stage_matches(visit.cursor, stage)
+            last_stage = Stage.FAULT if self.may_speculate else Stage.FAIR
+            if stage < last_stage:
+                self.push(visit, Stage(stage + 1))
+        for match in reversed(matches):  # the newest visit is taken first
+            is_assumed = search.is_assumed(match)
+            if is_assumed and not self.may_speculate:
+                continue
+            self.latest = child = Visit(
+                cursor=copy_cursor(visit.cursor),
+                parent=visit,
+                initial=visit.initial,
+                steps=[match.step],
+                faults=faults,
+                assumed=0 if match.lines else visit.assumed + is_assumed,
+            )
+            search.advance(child.cursor, match)
+            if len(matches) == 1 and child.cursor.matched > max(self.most_lines, LONG_LOG_LINES):
+                self.take_forced_steps(child)
+            self.push(child, Stage.LOGGED)
+
+    def take_forced_steps(self, visit: Visit) -> None:
+        """Extend the visit, in place, while the next logged step has no alternative.
+
+        A stored state costs about a kilobyte, and the search never returns to these. Some are
+        still stored, so that another path that joins this one is soon recognized.
+        """
+        while len(visit.steps) < self.max_stride:
+            matches = self.persistent_set(visit.cursor)
+            if matches is None or len(matches) > 1 or not matches[0].lines:
+                return
+            visit.steps.append(matches[0].step)
+            self.search.advance(visit.cursor, matches[0])
+
+    def persistent_set(self, cursor: Cursor) -> list[Match] | None:
+        """Return the only steps that need to be tried here, or None if all do."""
+        for matches in self.search.persistent_sets(cursor, self.is_greedy):
+            if all(self.may_reorder(cursor, match) for match in matches):
+                return matches
+        return None
+
+
+class LogSearch(StepSelector):
+    """Finds the execution that matches the logs best."""
+
+    max_stalled_states = MAX_STALLED_STATES
+    deadline = inf  # a monotonic() time
+    most_lines = 0  # that any path has matched
+
+    def advance(self, cursor: Cursor, match: Match) -> None:
+        """Take a step. The search does not time out while it keeps matching further lines."""
+        super().advance(cursor, match)
+        if cursor.matched > self.most_lines:
+            self.most_lines = cursor.matched
+            self.deadline = max(self.deadline, monotonic() + GRACE_SECONDS)
+
+    @property
+    def have_logs_ended(self) -> bool:
+        return all(log.ended for log in self.logs.values())
+
+    def best_match(self) -> LogMatch:
+        """Return an execution that matches all lines, or else the most. Raises FileError."""
+        if self.is_timed:
+            return self.explore(Frontier(self))
+        limit = MAX_GREEDY_STATES if self.has_fault_model else inf
+        greedy = self.explore(Frontier(self, is_greedy=True, limit=limit))
+        if greedy.is_complete and not (greedy.pending and self.may_finish(greedy.last)):
+            return greedy
+        if self.has_fault_model:
+            exact = self.explore(Frontier(self))
+            return greedy if greedy.is_complete and greedy.rank >= exact.rank else exact
+        if greedy.gave_up or isinstance(self.layout, World):  # a scenario's local steps commute
+            return greedy
+        divergence = self.divergence
+        exact = self.explore(Frontier(self, limit=MAX_EXACT_STATES))
+        if exact.is_complete and exact.rank > greedy.rank:
+            return exact
+        self.divergence = divergence  # the one that the greedy match reports
+        return greedy
+
+    def explore(self, frontier: Frontier) -> LogMatch:
+        """Run one pass, until all lines match or the frontier is exhausted."""
+        visits = iter(frontier)
+        best = visit = next(visits)
+        try:
+            while self.next_lines(visit.cursor):
+                if (following := next(visits, None)) is None:
+                    return self.rejection(best, frontier.gave_up)
+                visit = following
+                gain = visit.cursor.matched - best.cursor.matched
+                # Among equals, prefer the state in which the logged exception is raised.
+                if gain > 0 or (gain == 0 and self.raises(visit.cursor)):
+                    best = visit
+            return self.completion(visit, frontier, visits)
+        except MonitorFailure as failure:
+            assert frontier.latest is not None
+            self.exception = failure.args[0]
+            match = frontier.latest.to_match(is_complete=True)
+            path = match.steps[:-1]
+            return replace(match, steps=path, last=state_after(self.model, match.initial, path))
+
+    def rejection(self, best: Visit, gave_up: bool) -> LogMatch:
+        """Return the incomplete match that ends at `best`, with the reasons why it ends."""
+        cursor = best.cursor
+        divergence = self.divergence
+        if divergence and divergence.line != self.next_line(cursor, divergence.node):
+            self.divergence = None  # another execution matched that line
+        mismatches = tuple(self.mismatches(cursor))
+        return replace(best.to_match(is_complete=False), gave_up=gave_up, mismatches=mismatches)
+
+    def completion(self, first: Visit, frontier: Frontier, visits: Iterator[Visit]) -> LogMatch:
+        """Return a match of all lines that leaves no step pending, or else `first`."""
+        first = self.settle(first, frontier)
+        match = first.to_match(is_complete=True)
+        if self.is_finished(first.cursor):
+            return match
+        if not self.may_finish(match.last):
+            frontier.queue.clear()
+            frontier.may_speculate = False
+        for visit in islice(visits, MAX_FINISHING_STATES):
+            if visit.cursor.matched == match.lines:
+                settled = self.settle(visit, frontier)
+                if self.is_finished(settled.cursor):
+                    return settled.to_match(is_complete=True)
+        return replace(match, pending=self.next_events(match.last))
+
+    def settle(self, visit: Visit, frontier: Frontier) -> Visit:
+        """Return the visit after the enabled node steps that no log could record."""
+        if not self.unlogged_node_steps or self.raises(visit.cursor):
+            return visit
+        cursor = copy_cursor(visit.cursor)
+        frontier.latest = settled = Visit(cursor, parent=visit, initial=visit.initial)
+        for _ in self.model.steps:  # a bound, since an overlay may never settle
+            taken = len(settled.steps)
+            for match in self.matching(cursor, self.unlogged_node_steps):
+                if self.changes_state(cursor, match):
+                    settled.steps.append(match.step)
+                    self.advance(cursor, match)
+            if len(settled.steps) == taken:
+                break
+        return settled
+
+    @cached_property
+    def unlogged_node_steps(self) -> list[int]:
+        """The steps of an overlay, of nodes without a log, and of nodes that may have crashed.
+
+        With a fault model their order matters, so they are left to the search.
+        """
+        if self.has_fault_model:
+            return []
+        logged = set(self.logs)
+        if not isinstance(self.layout, World):  # a crashed node drops messages silently
+            logged -= set(self.crash_steps.values())
+        return [
+            number
+            for number, step in enumerate(self.model.steps)
+            if step.kind.is_node_step
+            and not (is_single_node_step(step) and self.key(step)[1] in logged)
+        ]
+
+    def changes_state(self, cursor: Cursor, match: Match) -> bool:
+        takes_message = self.model.steps[match.step].footprint.takes is not None
+        return (
+            takes_message
+            or bool(match.context.sent)
+            or any(cursor.state[slot] != value for slot, value in match.context.items())
+        )
+
+    def outcome(self, index: int, state: State) -> State | Disabled | Exception:
+        """Fire a step, and return a handler's exception instead of raising it."""
+        try:
+            return fire(self.model, self.model.steps[index], state)
+        except Exception as error:
+            if not is_handler_failure(self.model, error):
+                raise
+            return error
+
+    def raising_step(self, state: State) -> int | None:
+        """Return a step that raises the exception with which the logs end, if there is one."""
+        if self.exception is not None:
+            logged = ADDRESS.sub("", self.exception)
+            for index in range(len(self.model.steps)):
+                error = self.outcome(index, state)
+                if isinstance(error, Exception) and logged.startswith(
+                    ADDRESS.sub("", summarize(error))
+                ):
+                    return index
+        return None
+
+    @cached_property
+    def fair_steps(self) -> list[int]:
+        """The steps that a complete execution does not leave enabled."""
+        node_steps = [
+            number
+            for number, step in enumerate(self.model.steps)
+            if step.kind.is_node_step and not self.is_unlogged_overlay_step(step)
+            # A message that stays on its channel after delivery need not arrive again.
+            if number == self.tick or not step.needs_effect
+        ]
+        required_moves = [
+            number
+            for number, step in enumerate(self.model.steps)
+            if step.kind is StepKind.ENVIRONMENT
+            and (not self.model.declares_quiescence or "move" in dict(step.arguments))
+        ]
+        return [*node_steps, *required_moves]
+
+    def pending_steps(self, state: State) -> Iterator[int]:
+        """Yield the fair steps that would change the state."""
+        for number in self.fair_steps:
+            after = self.outcome(number, state)
+            if not isinstance(after, Disabled) and after != state:
+                yield number
+
+    def raises(self, cursor: Cursor) -> bool:
+        """Return whether a step from here raises the exception with which the logs end."""
+        return self.raising_step(tuple(cursor.state)) is not None
+
+    def is_finished(self, cursor: Cursor) -> bool:
+        """Return whether an execution may end here: a handler raises, or no step is pending."""
+        return self.raises(cursor) or next(self.pending_steps(tuple(cursor.state)), None) is None
+
+    def may_finish(self, state: State) -> bool:
+        """Return whether faults could explain why the pending steps are in no log.
+
+        With a fault model that search is costly, so two cases are ruled out: a log without `end`
+        needs no explanation, and only a permanent crash stops a timer.
+        """
+        if self.exception is not None or not self.has_fault_model:
+            return True
+        steps = self.model.steps
+        waiting = {
+            steps[n].serves for n in self.pending_steps(state) if steps[n].action == "timeout"
+        }
+        mortal = {
+            node for n, node in self.crash_steps.items() if "budget" not in dict(steps[n].arguments)
+        }
+        slots = [self.layout.slot[node] for node in self.logs if node not in mortal]
+        if self.is_timed:
+            has_running_timer = any(getattr(state[slot], "clocks", ()) for slot in slots)
+        else:
+            has_running_timer = not waiting.isdisjoint(slots)
+        return self.have_logs_ended and not has_running_timer
+
+    def next_events(self, state: State) -> tuple[str, ...]:
+        """Return the pending steps; if only time can pass, those that it enables."""
+        steps = self.model.steps
+        pending = [*self.pending_steps(state)]
+        while pending == [self.tick]:
+            after = self.outcome(pending[0], state)
+            if not isinstance(after, tuple) or not (later := [*self.pending_steps(after)]):
+                break
+            state = after
+            pending = later
+        return tuple(str(steps[n]) for n in pending if n != self.tick or len(pending) == 1)

@@ -24,7 +24,13 @@ ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
 from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios  # noqa: E402
-from roamcheck.checker.explorer.enumeration.space import DEFAULT_KINDS, KINDS, Bounds, Size, actions  # noqa: E402
+from roamcheck.checker.explorer.enumeration.space import (  # noqa: E402
+    DEFAULT_KINDS,
+    KINDS,
+    EnumerationBounds,
+    ScenarioSize,
+    actions,
+)
 from support import brute_force  # noqa: E402
 
 RESULTS = ROOT / "benchmarks" / "results" / "counts.json"
@@ -36,15 +42,15 @@ ORDERS = {n: sum(1 for _ in brute_force.orders(n)) for n in range(4)}
 class Case:
     """Bounds, and the number of labelled scenarios within them."""
 
-    bounds: Bounds
+    bounds: EnumerationBounds
     labelled: int
 
 
-def case(size: Size, kinds: tuple[int, ...], ordered: bool) -> Case:
+def case(size: ScenarioSize, kinds: tuple[int, ...], ordered: bool) -> Case:
     placed = size.brokers ** (size.subscribers + size.publishers)
     orders = ORDERS[size.units] if ordered else 1
     return Case(
-        Bounds((size,), kinds, ordered=ordered),
+        EnumerationBounds((size,), kinds, ordered=ordered),
         SHAPES[size.brokers] * placed * len(actions(size, kinds)) ** size.moves * orders,
     )
 
@@ -54,7 +60,9 @@ def cases(limit: int) -> Iterator[Case]:
     `limit`.
     """
     for brokers, subscribers, moves, events in product(range(1, 6), range(3), range(3), range(2)):
-        size = Size(brokers, 1, subscribers, events, min(1, subscribers + events), events, moves)
+        size = ScenarioSize(
+            brokers, 1, subscribers, events, min(1, subscribers + events), events, moves
+        )
         for ordered in (True, False) if size.units > 1 else (False,):
             for width in (len(DEFAULT_KINDS), 2, 1):
                 candidates = [

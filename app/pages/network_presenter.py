@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import Change, diff_values, display_value
+from roamcheck.checker.traces.changes import SlotChange, diff_values, display_value
 from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.fault_text import (
@@ -147,7 +147,7 @@ def change_lines(step: TraceStep) -> list[str]:
     """Return what a step changes in the nodes, or the traceback if it raises."""
     before, after = node_states(step.model, step.before), node_states(step.model, step.after)
     changes = [
-        Change(name, text) for name in before for text in diff_values(before[name], after[name])
+        SlotChange(name, text) for name in before for text in diff_values(before[name], after[name])
     ]
     if step.error is None:
         changes += (*timer_changes(step), *connection_changes(step))

@@ -17,7 +17,7 @@ from roamcheck.checker.pubsub.presenter.changes import format_history
 from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import Change
+from roamcheck.checker.traces.changes import SlotChange
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
@@ -276,7 +276,7 @@ def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
     return Arrow(message, (short_label(value),), full, rows, is_highlighted)
 
 
-def describe_change(change: Change) -> str | None:
+def describe_change(change: SlotChange) -> str | None:
     """Return a change as a sentence, or None if the drawing already shows it."""
     slot = change.slot
     description = change.description

@@ -58,7 +58,9 @@ class Lookahead:
         graph: LazyGraph | None = None,
     ) -> None:
         self.graph = LazyGraph(model) if graph is None else graph  # may be shared by properties
-        self.model, self.property, self.max_states = model, prop, max_states
+        self.model = model
+        self.property = prop
+        self.max_states = max_states
 
     def is_end_state(self, node: StateNode) -> bool:
         """Return whether the state is quiescent or, for a liveness property, terminal."""
@@ -66,9 +68,7 @@ class Lookahead:
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 
     def violation_in(self, node: StateNode) -> Violation | None:
-        """Return the violation in a state, or None if the property holds or is not checked
-        there.
-        """
+        """Return the violation in a state; None if the property holds or is not checked there."""
         if self.property.kind is not PropertyKind.EVERY_STATE and not self.is_end_state(node):
             return None
         return self.graph.first_violation(self.property.predicates, node.row)
@@ -104,14 +104,18 @@ class Lookahead:
         if self.property.kind not in SUPPORTED_KINDS:
             return None
         is_invariant = self.property.kind is PropertyKind.EVERY_STATE
-        distance, queue, nearest, can_succeed = {start: 0}, [start], None, False
+        distance = {start: 0}
+        queue = [start]
+        nearest = None  # the distance of the first violation
+        can_succeed = False
         successors: dict[StateNode, list[StateNode]] = {}
         is_bounded = False
         for node in queue:  # the queue grows during the loop
             if not self.graph.is_within(node):
                 can_succeed = is_bounded = True  # what follows is unknown
                 continue
-            is_end, is_violated = self.is_end_state(node), self.violation_in(node) is not None
+            is_end = self.is_end_state(node)
+            is_violated = self.violation_in(node) is not None
             if is_violated and nearest is None:
                 nearest = distance[node]
             can_succeed = can_succeed or (is_end and not is_violated)
@@ -134,7 +138,8 @@ class Lookahead:
 
     def has_satisfying_cycle(self, successors: Mapping[StateNode, Sequence[StateNode]]) -> bool:
         """Return whether some cycle satisfies the property. Unfair self-loops do not count."""
-        prop, graph = self.property, self.graph
+        prop = self.property
+        graph = self.graph
         return is_cyclic(
             {
                 node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]

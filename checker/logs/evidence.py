@@ -24,7 +24,8 @@ def find_replacements(
     search: LogSearch, explanation: LogMatch, violated: Collection[str]
 ) -> tuple[dict[str, LogMatch], list[str]]:
     """Return a matching execution that satisfies each property, and those left undecided."""
-    replacements, undecided = {}, []
+    replacements = {}
+    undecided = []
     for prop in search.model.properties:
         if prop.name in violated and not is_recorded(search, explanation, prop):
             search.deadline = max(search.deadline, monotonic() + GRACE_SECONDS)
@@ -41,7 +42,8 @@ def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
 
     They determine each state of a single node, and the last state of all nodes.
     """
-    slot, known = search.layout.slot, known_initial_slots(search)
+    slot = search.layout.slot
+    known = known_initial_slots(search)  # the slots whose values the logs determine so far
     if not search.layout.channels:  # a property that reads `net` would pass for one of nodes
         return False
     cursor = search.initial_cursor(match.initial)
@@ -68,7 +70,8 @@ def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
 
 def known_initial_slots(search: LogSearch) -> set[int]:
     """Return the slots of the nodes that have one initial state and can log all their changes."""
-    layout, slots = search.layout, set()
+    layout = search.layout
+    slots = set()
     for name in search.logs:
         states: list[Any] = [state[layout.slot[name]] for state in search.model.initial_states]
         has_fields = is_dataclass(states[0].node) or isinstance(states[0].node, Snapshot)
@@ -117,11 +120,13 @@ class SatisfyingFrontier(Frontier):
 
         None means that there is none, unless `gave_up` is set.
         """
-        search, monitor = self.search, self.monitor
+        search = self.search
+        monitor = self.monitor
         must_finish = is_whole_run(search, match)
         try:
             for visit in self:
-                cursor, state = visit.cursor, tuple(visit.cursor.state)
+                cursor = visit.cursor
+                state = tuple(cursor.state)
                 if cursor.matched < match.lines or (must_finish and not search.is_finished(cursor)):
                     continue
                 monitor.finish(monitor.graph.node_of(state))

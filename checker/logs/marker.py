@@ -49,7 +49,8 @@ def append_log(path: Path, lines: bytes) -> None:
         file.write(lines if path.stat().st_size else add_marker(lines.decode()).encode())
     if path.is_file() and required_format(lines.decode()) == formats.LOG:
         with path.open("r+b") as log:
-            first, old = log.readline().rstrip(), f"{marker_text(formats.LOG_1)}}}".encode()
+            first = log.readline().rstrip()
+            old = f"{marker_text(formats.LOG_1)}}}".encode()
             if first.endswith(old):
                 log.seek(len(first) - len(old))
                 log.write(marker_text(formats.LOG).encode())  # of the same length

@@ -1,4 +1,9 @@
-"""Compare one step of the model with the next lines of the logs."""
+"""Compare one step of the model with the next lines of the logs.
+
+A step is executed on the slots that it reads, which gives the line that each participant would log.
+It matches if each of those is the participant's next line. A log without `end` may have been cut
+off, so beyond its last line the node may take part in other nodes' steps.
+"""
 
 from __future__ import annotations
 
@@ -102,21 +107,24 @@ class Matcher:
         self,
         model: Model,
         layout: NodeLayout,
-        terms: LogCodec,
+        codec: LogCodec,
         logs: Mapping[str, NodeLog],
     ) -> None:
-        self.model, self.layout, self.terms, self.logs = model, layout, terms, logs
+        self.model = model
+        self.layout = layout
+        self.codec = codec
+        self.logs = logs
         # The values of a scenario have fixed types, so Python's faster equality is exact.
         self.matches = eq if isinstance(layout, World) else matches
         self.make_key = tuple if isinstance(layout, World) else ExactTuple
         self.is_timed = model_tick(model) is not None
-        self.tick = len(model.steps) - 1 if self.is_timed else None
+        self.tick = len(model.steps) - 1 if self.is_timed else None  # its step index
         self.cache: dict[Any, Any] = {}  # of `execute`
         self.exception = next(filter(None, map(logged_exception, logs.values())), None)
         self.divergence: Divergence | None = None  # the one after the most matched lines
-        self.steps: dict[tuple[str, ...], list[int]] = {}
+        self.steps_by_key: dict[tuple[str, ...], list[int]] = {}  # indices, by `key`
         for number, step in enumerate(model.steps):
-            self.steps.setdefault(self.key(step), []).append(number)
+            self.steps_by_key.setdefault(self.key(step), []).append(number)
 
     def key(self, step: Step) -> tuple[str, ...]:
         """Return the key under which `candidate_steps` finds this step."""
@@ -140,7 +148,8 @@ class Matcher:
 
     def candidate_steps(self, node: str, line: LogLine) -> Iterable[int]:
         """Return the steps that could have produced a node's log line."""
-        data, find = line.data, self.steps.get
+        data = line.data
+        find = self.steps_by_key.get
         match line.do:
             case "take" if data["from"] is not None:
                 return find(("take", node, data["from"]), ())
@@ -148,7 +157,7 @@ class Matcher:
                 return find(("returned", node, data["from"]), ())
             case "timeout" | "act":
                 return find((line.do, node), ())
-            case "left" if ("left", node, data["by"]) in self.steps:
+            case "left" if ("left", node, data["by"]) in self.steps_by_key:
                 return find(("left", node, data["by"]), ())
             case "left" | "joined" if data["by"] in self.logs and "connection" not in data:
                 return ()  # the peer's log line identifies the step
@@ -166,7 +175,8 @@ class Matcher:
 
     def try_step(self, cursor: Cursor, number: int) -> Match | Mismatch | str:
         """Return the step's match with the logs, the mismatch, or why the step is disabled."""
-        step, state = self.model.steps[number], cursor.state
+        step = self.model.steps[number]
+        state = cursor.state
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
             return "the step requires a quiescent network"
         if step.guards and (pruned := failed_guard(step, state)):
@@ -177,7 +187,8 @@ class Matcher:
             budget = slot, claim(state[slot])
             if isinstance(budget[1], Disabled):
                 return f"the step is disabled unless {budget[1].guard}"
-        takes, head = step.footprint.takes, None
+        takes = step.footprint.takes
+        head = None
         if takes is not None:
             if not state[takes]:
                 return f"no message is in flight on {self.model.layout.slots[takes].name}"
@@ -211,9 +222,14 @@ class Matcher:
             if line.data.get("connection") not in (None, expected.connection):
                 return Mismatch(node, f"the model expects connection = {expected.connection}")
             if (reason := self.describe_difference(line.data, expected)) is not None:
-                if self.divergence is None or self.divergence[0] < cursor.matched:
+                if self.divergence is None or self.divergence.matched < cursor.matched:
                     self.divergence = Divergence(
-                        cursor.matched, node, line, reason, number, tuple(state)
+                        matched=cursor.matched,
+                        node=node,
+                        line=line,
+                        reason=reason,
+                        step=number,
+                        state=tuple(state),
                     )
                 return Mismatch(node, reason)
             lines.append((node, line))
@@ -249,25 +265,37 @@ class Matcher:
                 self.layout.wrap_node(node, value) for value in (values[slot], context[slot])
             )
             action = step.action if node == actor else ""
-            line = log_line(node, context.events, after, action, self.terms.encode)
-            sends = {
-                channel[1]: messages
-                for slot, sent in context.sent.items()
-                if isinstance(channel := self.layout.names[slot], tuple)
-                and len(channel) == 2
-                and channel[0] == node
-                if (messages := [self.terms.encode(w) for w in sent if not isinstance(w, Removal)])
-            }
+            line = log_line(node, context.events, after, action, self.codec.encode)
             if line is not None:
-                connection, changes = line.pop("connection", 0), self.terms.changes(before, after)
-                discarded = self.discarded_sends(node, context)
-                yield ExpectedLine(node, line, sends, changes, after, connection, discarded)
+                connection = line.pop("connection", 0)  # optional in a log, so compared apart
+                yield ExpectedLine(
+                    node=node,
+                    line=line,
+                    sends=self.encoded_sends(node, context),
+                    changes=self.codec.changes(before, after),
+                    node_state=after,
+                    connection=connection,
+                    discarded=self.discarded_sends(node, context),
+                )
+
+    def encoded_sends(self, node: str, context: StepContext) -> dict[str, list[Any]]:
+        """Return what the node sends in a step, by receiver, as a log would record it."""
+        sends = {}
+        for slot, sent in context.sent.items():
+            name = self.layout.names[slot]
+            is_channel = isinstance(name, tuple) and len(name) == 2
+            if is_channel and name[0] == node:
+                messages = [self.codec.encode(m) for m in sent if not isinstance(m, Removal)]
+                if messages:
+                    sends[name[1]] = messages
+        return sends
 
     def discarded_sends(self, node: str, context: StepContext) -> dict[str, list[Any]]:
+        """Return what the node sends on dead connections, by receiver."""
         sends: dict[str, list[Any]] = {}
         for sender, event, arguments in context.events:
             if sender == node and event == "discarded":
-                sends.setdefault(arguments[0], []).append(self.terms.encode(arguments[1]))
+                sends.setdefault(arguments[0], []).append(self.codec.encode(arguments[1]))
         return sends
 
     def describe_difference(self, line: Mapping[str, Any], model: ExpectedLine) -> str | None:
@@ -293,7 +321,7 @@ class Matcher:
                     return f"{node} has {name} {actual}, but the model has {expected}"
         for name, value in line.get("state", {}).items():
             try:
-                modelled = self.terms.field(model.node_state, name)
+                modelled = self.codec.field(model.node_state, name)
             except AttributeError:
                 return f"the model's node has no field {name}"
             if not self.matches(value, modelled):
@@ -303,7 +331,8 @@ class Matcher:
 
     def advance(self, cursor: Cursor, match: Match) -> None:
         """Apply a matched step to `cursor`, in place."""
-        state, slots = cursor.state, self.model.layout.slots
+        state = cursor.state
+        slots = self.model.layout.slots
         takes = self.model.steps[match.step].footprint.takes
         if takes is not None:
             state[takes] = state[takes][1:]
@@ -332,7 +361,8 @@ def logged_exception(log: NodeLog) -> str | None:
     position = log.text.rfind(f'"{RAISED}"'.encode())
     if position < 0:
         return None
-    start, end = log.text.rfind(b"\n", 0, position) + 1, log.text.find(b"\n", position)
+    start = log.text.rfind(b"\n", 0, position) + 1
+    end = log.text.find(b"\n", position)
     try:
         data = json.loads(log.text[start : end if end >= 0 else None])
         return None if "do" in data else str(data[RAISED])

@@ -24,6 +24,7 @@ from .marker import reject_newer_log
 MAX_TOTAL_BYTES = 4 << 30
 MAX_CONVERTED_BYTES = 256 << 20  # of a log that has to be converted in memory
 MAX_CACHED_LINES = 10_000
+CR_LINE_ENDING = re.compile(rb"[^\r\n]*\r+[^\r\n]")  # the first line ends in CR without LF
 COMMON_KEYS = {"do", "sends", "state", "changes"}
 KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in ACTION_KEYS.items()}
 KEYS |= {do: KEYS[do] | {"connection"} for do in CONNECTION_HANDLERS}
@@ -42,14 +43,15 @@ class NodeLog:
     """One node's log, with access by byte offset."""
 
     def __init__(self, path: Path, valid_names: Mapping[str, Collection[str]]) -> None:
-        self.path, self.valid_names = path, valid_names  # the names are by JSON key
+        self.path = path
+        self.valid_names = valid_names  # by JSON key
         self.is_truncated = False
         self.text = read_utf8(path)
         # A log without an `end` event is a prefix of what the node did.
         self.last_offset, last_event = find_last_event(self.text)
         self.ended = last_event.get("do") == "end"
-        self.last_read: tuple[int, LogLine | None] = (-1, None)
-        self.parsed: dict[bytes, Mapping[str, Any]] = {}
+        self.last_read: tuple[int, LogLine | None] = (-1, None)  # offset and result of `line`
+        self.parsed: dict[bytes, Mapping[str, Any]] = {}  # by text, since lines often repeat
 
     def line(self, offset: int, number: int) -> LogLine | None:
         """Return the first event from `offset` on, or None at the end. Raises FileError.
@@ -107,14 +109,16 @@ class NodeLog:
             raise self.error(
                 number, f"do = {show(do)}", f"expected one of {', '.join(ACTION_KEYS)}"
             )
-        for key in sorted(keys - KEYS[do]):
+        if unknown := keys - KEYS[do]:
+            key = min(unknown)
             raise self.error(number, f"unknown key {key} for {do}", "prefix your own keys with x-")
         for key in ACTION_KEYS[do]:
             if key not in keys:
                 raise self.error(
                     number, f"{do} lacks the key {key}", f"it requires {', '.join(ACTION_KEYS[do])}"
                 )
-            name, allowed = data[key], self.valid_names.get(key)
+            name = data[key]
+            allowed = self.valid_names.get(key)
             is_injected = key == "from" and do == "take" and name is None
             if key in ("message", "action") or is_injected:
                 continue
@@ -141,7 +145,8 @@ def read_utf8(path: Path) -> bytes | mmap.mmap:
             return b""
         with path.open("rb") as file:
             data = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
-        if detect_encoding(path) == "utf-8" and not re.match(rb"[^\r\n]*\r+[^\r\n]", data):
+        is_utf8 = detect_encoding(path) == "utf-8"
+        if is_utf8 and not CR_LINE_ENDING.match(data):
             return data
     except OSError as error:
         raise FileError(f"{path}: cannot be read: {error.strerror}") from None

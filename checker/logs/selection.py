@@ -38,9 +38,9 @@ class StepSelector(Matcher):
     """Yields the matching steps of each stage, and applies partial-order reduction."""
 
     def __init__(
-        self, model: Model, layout: NodeLayout, terms: LogCodec, logs: Mapping[str, NodeLog]
+        self, model: Model, layout: NodeLayout, codec: LogCodec, logs: Mapping[str, NodeLog]
     ) -> None:
-        super().__init__(model, layout, terms, logs)
+        super().__init__(model, layout, codec, logs)
         self.has_fault_model = any(isinstance(fault, UNLOGGED_FAULTS) for fault in layout.faults)
         self.is_tcp = any(isinstance(fault, Tcp) for fault in layout.faults)
         nodes = [node for node in layout.nodes if node not in layout.monitors]

@@ -107,7 +107,8 @@ class ValidationResult:
     @cached_property
     def trace(self) -> Trace:
         """The execution up to its first violation, or all of it."""
-        steps, initial = self.explanation.steps, self.explanation.initial
+        steps = self.explanation.steps
+        initial = self.explanation.initial
         name = min(self.findings, key=lambda name: self.findings[name].length, default=None)
         path = (
             Execution(steps, initial) if name is None else self.findings[name].path(initial, steps)
@@ -208,6 +209,7 @@ def fits(variant: System, folder: Path) -> bool:
 def validate_model(
     system: System, folder: Path, start_time: float, model: Model, layout: NodeLayout
 ) -> ValidationResult:
+    """Match the logs against one build of the model, and check the properties on the match."""
     search, explanation = match_logs(folder, start_time, model, layout)
     divergence = search.divergence
     if divergence is not None and explanation.mismatches:
@@ -218,8 +220,10 @@ def validate_model(
             mismatches=((node, line, f"{reason}  [{source}]" if source else reason), *rest),
         )
     findings = check_properties(model, layout, explanation)
-    ambiguous, undecided = list[str](), list[str]()
+    ambiguous: list[str] = []
+    undecided: list[str] = []
     if search.has_fault_model:
+        # Report only what every matching execution violates, and prefer to show one without more.
         replacements, undecided = find_replacements(search, explanation, findings)
         ambiguous = [*replacements]
         shown = findings.keys() - {*ambiguous, *undecided}
@@ -237,13 +241,16 @@ def validate_model(
                 explanation, steps=steps, is_complete=True, gave_up=False, pending=(), mismatches=()
             )
             findings[NO_EXCEPTION] = Finding(len(steps), Violation(summary))
-    verdict = Conformance.RUN if explanation.is_complete else Conformance.NONE
+    if explanation.pending or explanation.gave_up:
+        verdict = Conformance.UNFINISHED
+    else:
+        verdict = Conformance.RUN if explanation.is_complete else Conformance.NONE
     return ValidationResult(
-        system,
-        model,
-        Conformance.UNFINISHED if explanation.pending or explanation.gave_up else verdict,
-        explanation,
-        findings,
+        system=system,
+        model=model,
+        verdict=verdict,
+        explanation=explanation,
+        findings=findings,
         exception=exception,
         stubs=stub_names(layout),
         ambiguous=tuple(ambiguous),
@@ -264,7 +271,14 @@ def match_logs(
         search.max_stalled_states = QUICK_FAULT_STATES if search.has_fault_model else QUICK_STATES
     search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND
     if monotonic() > deadline:
-        return search, LogMatch(0, (), 0, False, True, model.initial_states[0])
+        return search, LogMatch(
+            initial=0,
+            steps=(),
+            lines=0,
+            is_complete=False,
+            gave_up=True,
+            last=model.initial_states[0],
+        )
     return search, search.best_match()
 
 
@@ -286,7 +300,8 @@ def check_properties(model: Model, layout: NodeLayout, explanation: LogMatch) ->
     """Check the properties in every state of the execution that matches the logs."""
     if not model.properties:
         return {}
-    monitor, state = Monitor(LazyGraph(model)), model.initial_states[explanation.initial]
+    monitor = Monitor(LazyGraph(model))
+    state = model.initial_states[explanation.initial]
     is_network = not isinstance(layout, World)  # where a node's step disproves quiescence
     for index in explanation.steps:
         step = model.steps[index]

@@ -19,7 +19,8 @@ class LogWriter:
 
     def __init__(self, path: Path, restart_line: bytes) -> None:
         """Open the log. If an earlier process wrote it, continue it with `restart_line`."""
-        self.main_path, self.run_numbers = path, count()
+        self.main_path = path
+        self.run_numbers = count()
         if path.is_file():
             if path.stat().st_size:  # else that process was killed before its first step
                 remove_ending(path)
@@ -27,7 +28,8 @@ class LogWriter:
         self.open(path)
 
     def open(self, path: Path) -> None:
-        self.path, self.file = path, path.open("ab", buffering=0)
+        self.path = path
+        self.file = path.open("ab", buffering=0)
         self.format: str | None = None  # that the marker is known to cover
 
     def write(self, line: bytes) -> None:

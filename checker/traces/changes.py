@@ -19,7 +19,7 @@ from .published import message_kind, message_text
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class SlotChange:
     """One difference between two states."""
 
     slot: str  # "b2", "b2→b3" or "(overlay)"
@@ -38,6 +38,7 @@ def display_value(value: Any) -> str:
 
 def diff_queue(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
     """Yield the items removed from the head of a FIFO queue, then those appended to it."""
+    # The length of the longest end of `old` with which `new` begins.
     kept = next(
         k for k in range(min(len(old), len(new)), -1, -1) if is_same(old[len(old) - k :], new[:k])
     )
@@ -49,7 +50,8 @@ def diff_queue(old: Any, new: Any, show: Callable[[Any], str] = display_value) -
 
 def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value) -> Iterator[str]:
     """Yield the items removed from and added to an unordered collection."""
-    removed, added = [*old], []
+    removed = [*old]
+    added = []
     for message in new:
         if identity(message) in map(identity, removed):
             del removed[index_of(removed, message)]
@@ -67,8 +69,8 @@ def diff_values(old: Value, new: Value) -> Iterator[str]:
                 yield from diff_values(old.node, new.node)
             yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
-            yield from ("it is down",) if old.up and not new.up else ()
-            yield from ("it is up again",) if new.up and not old.up else ()
+            if old.up != new.up:
+                yield "it is up again" if new.up else "it is down"
         case Snapshot(), Snapshot():
             yield from diff_paths(old.paths(), new.paths())
         case NetworkBudget(), NetworkBudget():
@@ -80,14 +82,12 @@ def diff_values(old: Value, new: Value) -> Iterator[str]:
         case _ if type(old) is type(new) and is_dataclass(old) and not isinstance(old, type):
             for field in fields(old):
                 a, b = getattr(old, field.name), getattr(new, field.name)
-                if not is_same(a, b) and type(a) is type(b) is tuple and len(a) == len(b):
-                    yield f"{field.name} {display_value(a)} → {display_value(b)}"
+                if is_same(a, b):
                     continue
-                yield from (
-                    (f"{field.name} {description}" for description in diff_values(a, b))
-                    if not is_same(a, b)
-                    else ()
-                )
+                if type(a) is type(b) is tuple and len(a) == len(b):  # a record, not a queue
+                    yield f"{field.name} {display_value(a)} → {display_value(b)}"
+                else:
+                    yield from (f"{field.name} {text}" for text in diff_values(a, b))
         case _:
             yield f"{display_value(old)} → {display_value(new)}"
 

@@ -75,7 +75,7 @@ def merge_ticks(cycle: str) -> str:
 
 
 def display_change(description: str) -> str:
-    """Return the display form of the description of a `Change`."""
+    """Return the display form of the description of a `SlotChange`."""
     for pattern, template in _DISPLAY_CHANGES.items():
         if match := re.fullmatch(pattern, description):
             return match.expand(template)

@@ -50,12 +50,14 @@ MERMAID_KEYWORDS = frozenset(
 
 def format_step(trace: Trace, number: int) -> str:
     """Return one step with each slot that it changed in full. Step 0 is the initial state."""
-    presenter, names = trace.system.presenter, [spec.name for spec in trace.model.layout.slots]
+    presenter = trace.system.presenter
+    names = [spec.name for spec in trace.model.layout.slots]
     if number == 0:
         lines = ["   0  initial state"]
         values = [item for item in zip(names, trace.vectors[0], strict=True) if item[1] != ()]
     else:
-        step, values = trace.steps[number - 1], []
+        step = trace.steps[number - 1]
+        values = []
         lines = [*presenter.step_lines(step)]
         if step.error is not None:
             lines += trace.conclusion()
@@ -111,7 +113,8 @@ def step_record(
 def mermaid(trace: Trace) -> str:
     """Return a sequence diagram: an arrow for each message, and a note for every other step."""
     presenter = trace.system.presenter
-    names, messages = presenter.participants(trace), presenter.messages(trace)
+    names = presenter.participants(trace)
+    messages = presenter.messages(trace)
     ids = {
         name: name
         if MERMAID_IDENTIFIER.fullmatch(name) and name.lower() not in MERMAID_KEYWORDS
@@ -126,13 +129,7 @@ def mermaid(trace: Trace) -> str:
         if trace.loop_start == step.number - step.count:
             lines.append("loop forever")
         if (payload := presenter.transmitted(step)) is not None:
-            source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
-            fate = fates.input_fate(step)
-            arrow = MERMAID_ARROWS.get(step.action) if fate == DELIVERED else "-x"
-            suffix = f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step)
-            link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
-            text = escape_mermaid(presenter.format_message(payload) + suffix)
-            lines.append(f"{link}: {step.number}. {text}")
+            lines.append(mermaid_arrow(step, payload, ids))
         else:
             over = ",".join(ids[name] for name in actors(step)) or everyone
             lines.append(f"Note over {over}: {step.number}. {escape_mermaid(str(step))}")
@@ -157,6 +154,17 @@ def mermaid(trace: Trace) -> str:
         )
         lines.append(f"Note over {everyone}: {escape_mermaid(', '.join(filter(None, parts)))}")
     return "\n    ".join(["sequenceDiagram", *lines])
+
+
+def mermaid_arrow(step: TraceStep, payload: Any, ids: dict[str, str]) -> str:
+    """Return the arrow for a step that takes `payload` off a link. `ids` names the lifelines."""
+    source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
+    fate = fates.input_fate(step)
+    arrow = MERMAID_ARROWS.get(step.action) if fate == DELIVERED else "-x"
+    suffix = f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step)
+    link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
+    text = escape_mermaid(step.presenter.format_message(payload) + suffix)
+    return f"{link}: {step.number}. {text}"
 
 
 def escape_mermaid(text: str) -> str:
@@ -258,10 +266,14 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
     """Return a class node as a record: plain data by attribute, and the rest as text by path."""
     values = attributes(node.restore())
     plain = {name: itf_value(v, presenter) for name, v in values.items() if is_plain_data(v)}
-    return dict(
-        (name, plain[name]) if (name := prefixes(path)[0]) in plain else (path, text)
-        for path, text in node.paths().items()
-    )
+    record = {}
+    for path, text in node.paths().items():
+        attribute = prefixes(path)[0]
+        if attribute in plain:
+            record[attribute] = plain[attribute]
+        else:
+            record[path] = text
+    return record
 
 
 def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:

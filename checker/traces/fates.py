@@ -23,8 +23,15 @@ from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, QueueKey
 from .published import message_data, message_kind
 
-DELIVERED, LOST, RETURNED, DROPPED, IN_FLIGHT = "taken", "lost", "returned", "gone", "under way"
-BLOCKED, HELD, CUT_OFF = "blocked", "held", "cut off"
+# The values appear in `replay --json`.
+DELIVERED = "taken"
+LOST = "lost"
+RETURNED = "returned"
+DROPPED = "gone"
+IN_FLIGHT = "under way"
+BLOCKED = "blocked"
+HELD = "held"
+CUT_OFF = "cut off"
 FATE_TEXTS = {  # each completes "PUB e1 from b1 to b2 …"
     DELIVERED: "arrived",
     LOST: "was lost",
@@ -125,7 +132,7 @@ def track_messages(
     """
     slots = LinkSlots.of(model)
     messages = [
-        TrackedMessage(u, v, payload, 0, connection=number)
+        TrackedMessage(u, v, payload, sent_at=0, connection=number)
         for (u, v, number), payloads in slots.queues(initial).items()
         for payload in payloads
     ]
@@ -134,27 +141,33 @@ def track_messages(
         consumed = consume_message(slots, executed, in_flight)
         if executed.error is not None:  # the channels are unchanged
             break
-        sent, now = [], executed.number
+        sent = []
+        now = executed.number
         for key, removed, added in queue_changes(slots, executed):
             u, v, number = key
-            for payload in removed:  # a connection loses its newest messages
+            for payload in removed:
                 candidates = [
                     m for m in in_flight if m.ended_at is None and m.matches(key, payload)
                 ]
-                message = candidates[0 if number is None else -1]
-                message.ended_at, message.fate = now, DROPPED if number is None else CUT_OFF
-                if (
-                    number is None
-                    and (u, v) not in slots.returns.values()
-                    and is_returnable(message)
-                ):
-                    message.fate, message.returned_at = RETURNED, now
+                if number is None:
+                    message = candidates[0]
+                    message.fate = DROPPED
+                    if (u, v) not in slots.returns.values() and is_returnable(message):
+                        message.fate = RETURNED
+                        message.returned_at = now
+                else:  # a connection loses its newest messages
+                    message = candidates[-1]
+                    message.fate = CUT_OFF
+                message.ended_at = now
             for payload in added:
-                sent.append(TrackedMessage(u, v, payload, now, connection=number))
+                sent.append(TrackedMessage(u, v, payload, sent_at=now, connection=number))
                 if consumed and u != v and consumed.matches(key, payload):  # a duplicate
                     sent[-1].sent_at = consumed.sent_at
         fate = CUT_OFF if slots.live else DROPPED
-        sent += (TrackedMessage(*send, now, now, fate) for send in discarded_sends(slots, executed))
+        sent += (
+            TrackedMessage(*send, sent_at=now, ended_at=now, fate=fate)
+            for send in discarded_sends(slots, executed)
+        )
         messages += sent
         in_flight = [message for message in (*in_flight, *sent) if message.ended_at is None]
         track_returns(slots, executed, messages)
@@ -175,7 +188,7 @@ def queue_changes(
         old, new = before.get(key, []), after.get(key, [])
         if key == source and identity(executed.consumed) in map(identity, old):
             del old[index_of(old, executed.consumed)]
-        common = len([*takewhile(bool, map(is_same, old, new))])
+        common = sum(takewhile(bool, map(is_same, old, new)))  # the length of the common prefix
         old, new = old[common:], new[common:]
         yield key, [*multiset_difference(old, new)], [*multiset_difference(new, old)]
 
@@ -194,10 +207,10 @@ def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[Track
     after: Any = executed.after
     for slot, channel in slots.returns.items():
         for payload in multiset_difference(after[slot], before[slot]):
-            for message in first_unreturned(messages, channel, payload, DROPPED):
+            if message := first_unreturned(messages, channel, payload, DROPPED):
                 message.fate = RETURNED
         for payload in multiset_difference(before[slot], after[slot]):
-            for message in first_unreturned(messages, channel, payload, RETURNED):
+            if message := first_unreturned(messages, channel, payload, RETURNED):
                 message.returned_at = executed.number
 
 
@@ -218,13 +231,15 @@ def consume_message(
         return None
     message = next((m for m in in_flight if m.matches(key, executed.consumed)), None)
     if message is not None:
-        message.ended_at, message.fate = executed.number, input_fate(executed)
+        message.ended_at = executed.number
+        message.fate = input_fate(executed)
     return message
 
 
 def input_fate(executed: ExecutedStep) -> str:
     """Return what becomes of the message that a step consumes."""
-    step, before = executed.step, executed.before
+    step = executed.step
+    before = executed.before
     if LinkSlots.of(executed.model).is_blocked_delivery(step, before):
         return BLOCKED
     return LOST if step.action == "lose" or is_delivery_to_crashed_node(step, before) else DELIVERED
@@ -232,16 +247,14 @@ def input_fate(executed: ExecutedStep) -> str:
 
 def first_unreturned(
     messages: list[TrackedMessage], channel: Channel, payload: Any, fate: str
-) -> Iterator[TrackedMessage]:
-    """Yield the first message with this channel, payload and fate that its sender has not got
-    back.
-    """
+) -> TrackedMessage | None:
+    """Return the first such message that its sender has not got back."""
     for message in messages:
         same = (message.sender, message.receiver) == channel
         same &= is_same(payload, message.payload) or is_same(payload, message.content)
         if same and message.fate == fate and message.returned_at is None:
-            yield message
-            return
+            return message
+    return None
 
 
 def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], bool]:

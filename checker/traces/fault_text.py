@@ -12,7 +12,7 @@ from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
 
-from .changes import Change, diff_multiset
+from .changes import SlotChange, diff_multiset
 from .elapsed import format_seconds, tick_seconds
 from .fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends, queue_changes
 from .links import LinkSlots
@@ -40,12 +40,11 @@ def fault_headline(step: TraceStep) -> str | None:
             return f"a partition separates {a} from {b}"
         case "heal", _:
             before, after = map(LinkSlots.of(step.model).blocked, (step.before, step.after))
-            rest = ", ".join(map("→".join, after))
-            return (
-                f"the partition heals{rest and f'; another still blocks {rest}'}"
-                if before
-                else None
-            )
+            if not before:
+                return None
+            if not after:
+                return "the partition heals"
+            return f"the partition heals; another still blocks {', '.join(map('→'.join, after))}"
         case "disconnect", {"a": a, "b": b}:
             noun = "connection" if LinkSlots.of(step.model).live else "link"
             return f"the {noun} between {a} and {b} breaks"
@@ -72,39 +71,43 @@ def connection_suffix(step: TraceStep) -> str:
     key = LinkSlots.of(step.model).source_queue(step.step, step.before)
     if key is None or key[2] is None:
         return ""
-    return f" on {'ended ' * (step.action == 'deliver ended')}connection {key[2]}"
+    noun = "ended connection" if step.action == "deliver ended" else "connection"
+    return f" on {noun} {key[2]}"
 
 
-def connection_changes(step: TraceStep) -> Iterator[Change]:
+def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the connections that a step opens, ends or closes, with each node's own numbers."""
     before, after = map(LinkSlots.of(step.model).connections, (step.before, step.after))
-    kept = {end[:3] for end in after}
+    kept = {end[:3] for end in after}  # whether live or not
     verbs = {end: "closes" for end in before if end[:3] not in kept and step.action != "notice"}
     verbs |= {
         end: "opens" if end.is_live else "ends unnoticed" for end in after if end not in before
     }
     for end, verb in verbs.items():
-        yield Change(end.node, f"connection {end.number} to {end.peer} {verb}")
+        yield SlotChange(end.node, f"connection {end.number} to {end.peer} {verb}")
 
 
-def message_changes(step: TraceStep) -> Iterator[Change]:
+def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the messages that a step sends, cuts off or holds over tcp, and its discarded sends."""
-    slots, show = LinkSlots.of(step.model), step.presenter.format_message
+    slots = LinkSlots.of(step.model)
+    show = step.presenter.format_message
     held = slots.held(step.after)
     for (u, v, number), removed, added in queue_changes(slots, step) if slots.live else ():
         if number is not None:
-            suffix = f" on connection {number}" + ", held by the partition" * ((u, v) in held)
-            yield from (Change(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
-            yield from (Change(f"{u}→{v}", f"+ {show(m)}{suffix}") for m in added)
+            suffix = f" on connection {number}"
+            if (u, v) in held:
+                suffix += ", held by the partition"
+            yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
+            yield from (SlotChange(f"{u}→{v}", f"+ {show(m)}{suffix}") for m in added)
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):
-            yield from (Change(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)
+            yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)
     cause = "cut off: the connection has ended" if slots.live else "dropped: the link is down"
     for u, v, message in discarded_sends(slots, step):
-        yield Change(f"{u}→{v}", f"{show(message)} is sent but {cause}")
+        yield SlotChange(f"{u}→{v}", f"{show(message)} is sent but {cause}")
 
 
-def request_changes(slot: str, old: Any, new: Any) -> Iterator[Change]:
+def request_changes(slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
     """Yield the changes of a queue of link requests, shown as `Close` and `Open`."""
 
     def show(request: Request) -> str:
@@ -112,7 +115,7 @@ def request_changes(slot: str, old: Any, new: Any) -> Iterator[Change]:
         return ", ".join(f"{verb}({peer})" for verb, peers in verbs for peer in peers)
 
     for stored, shown in zip(diff_multiset(old, new), diff_multiset(old, new, show), strict=True):
-        yield Change(slot, stored, shown)
+        yield SlotChange(slot, stored, shown)
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
@@ -127,25 +130,24 @@ def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
     }
 
 
-def timer_changes(step: TraceStep) -> Iterator[Change]:
+def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the timers that a step starts, restarts or cancels, in timed mode."""
+    if tick_seconds(step.step):
+        return
     for spec, old, new in zip(step.model.layout.slots, step.before, step.after, strict=True):
-        if (
-            isinstance(old, NodeState)
-            and isinstance(new, NodeState)
-            and not tick_seconds(step.step)
-        ):
+        if isinstance(old, NodeState) and isinstance(new, NodeState):
             before, after = timer_deadlines(step.model, old), timer_deadlines(step.model, new)
             fired = step.consumed if step.action == "timeout" else None
             for name in before | after:
                 if name in after and before.get(name) != after[name]:
-                    yield Change(spec.name, f"timer {name} is {after[name]}")
+                    yield SlotChange(spec.name, f"timer {name} is {after[name]}")
                 elif name not in after and name != fired:
-                    yield Change(spec.name, f"timer {name} is cancelled")
+                    yield SlotChange(spec.name, f"timer {name} is cancelled")
 
 
 def format_ticks(earliest: int, latest: int) -> str:
-    return f"due in {f'{earliest}–' * (earliest < latest)}{latest} tick{'s' * (latest != 1)}"
+    span = f"{earliest}–{latest}" if earliest < latest else str(latest)
+    return f"due in {span} {'tick' if latest == 1 else 'ticks'}"
 
 
 def format_queued(item: Any, show: Callable[[Any], str]) -> str:
@@ -162,7 +164,9 @@ def format_fault_slot(label: str, value: Any) -> str | None:
     """Format a fault's budget or flag; None for any other slot."""
     kind = label.partition(" ")[0]
     if kind in ("(crashes)", "(partitions)", "(disconnects)"):
-        budgets = value if kind == "(crashes)" else value[:1] if kind == "(partitions)" else [value]
+        budgets = [value] if kind == "(disconnects)" else value
+        if kind == "(partitions)":
+            budgets = value[:1]
         return f"remaining: {', '.join(map(str, budgets)).replace('inf', 'ALL')}"
     if "→" not in label or isinstance(value, tuple):
         return None

@@ -38,7 +38,8 @@ class TraceFolder:
 
     def save(self, trace: Trace, stem: str) -> Path:
         """Write the trace and return its path. Raises FileError."""
-        text, stem = trace.dumps(), safe_stem(stem)
+        text = trace.dumps()
+        stem = safe_stem(stem)
         names = (f"{stem}.jsonl" if n == 1 else f"{stem}.{n}.jsonl" for n in count(1))
         path = next(self.path / name for name in names if self.is_free(self.path / name, text))
         write_text(path, text)
@@ -46,9 +47,7 @@ class TraceFolder:
         return path
 
     def is_free(self, path: Path, text: str) -> bool:
-        """Return whether `path` is unused or has an old trace of the model and property in
-        `text`.
-        """
+        """Return whether `path` is unused, or has an old trace of `text`'s model and property."""
         if path in self.written:
             return False
         if not path.is_file():

@@ -38,8 +38,11 @@ class LinkSlots:
             pairs = {f"{prefix}{u}→{v}": (u, v) for u in nodes for v in nodes}
             return {slots[label]: pair for label, pair in pairs.items() if label in slots}
 
-        self.channels, self.returns = find(""), find("returned ") | find("back ")
-        self.blocking, self.live, self.ended = find("blocked "), find("live "), find("ended ")
+        self.channels = find("")
+        self.returns = find("returned ") | find("back ")  # messages on their way back to the sender
+        self.blocking = find("blocked ")  # by a partition
+        self.live = find("live ")  # empty unless the transport is tcp
+        self.ended = find("ended ")  # connections whose end the receiver has yet to notice
 
     @staticmethod
     def of(model: Model) -> LinkSlots:
@@ -59,12 +62,12 @@ class LinkSlots:
     def connections(self, state: Sequence[Any]) -> list[ConnectionEnd]:
         """Return each end of each tcp connection, ended ones first."""
         ended = [
-            ConnectionEnd(v, u, connection.number, False)
+            ConnectionEnd(v, u, connection.number, is_live=False)
             for slot, (u, v) in self.ended.items()
             for connection in state[slot]
         ]
         numbers = self.live_numbers(state).items()
-        return ended + [ConnectionEnd(v, u, number, True) for (u, v), number in numbers]
+        return ended + [ConnectionEnd(v, u, number, is_live=True) for (u, v), number in numbers]
 
     def live_numbers(self, state: Sequence[Any]) -> dict[Channel, int]:
         """Return the receiver's number for each direction of each live connection."""
@@ -93,6 +96,7 @@ class LinkSlots:
         return None
 
     def is_blocked_delivery(self, step: Step, before: State) -> bool:
+        """Return whether the step delivers in a direction that a partition blocks."""
         key = self.source_queue(step, before)
         return key is not None and step.action != "lose" and key[:2] in self.blocked(before)
 

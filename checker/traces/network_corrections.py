@@ -42,9 +42,11 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     """
     if executed.error is not None:
         return
-    step, state = executed.step, list(executed.after)
+    step = executed.step
+    state = list(executed.after)
     context = step_input(step, executed.before)
     step.act(context)
+    # Link requests used to be appended to their queue as they came, without merging.
     for slot, spec in enumerate(executed.model.layout.slots):
         if spec.append is enqueue:
             queue: Any = executed.before[slot]

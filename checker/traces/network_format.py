@@ -58,9 +58,7 @@ class NetworkRecording(Recording):
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
     def correction(self, step: TraceStep) -> str | None:
-        """Describe the later bug fix that explains why an old trace differs at this step, if
-        any.
-        """
+        """Describe the later bug fix, if any, that makes an old trace differ at this step."""
         return next(
             (reason for old, reason in former_states(step) if self.has_state(step.number, old)),
             None,
@@ -178,4 +176,6 @@ def parse_step(location: str, line: str, number: int) -> RecordedStep:
     if not {"do", "digest"} <= data.keys() or not all(isinstance(v, str) for v in data.values()):
         raise FileError(f'{location}: expected a step with "do", "digest" and only string values')
     action, digest = data.pop("do"), data.pop("digest")
-    return RecordedStep(number, action, tuple(data.items()), None, digest)
+    return RecordedStep(
+        number=number, kind=action, arguments=tuple(data.items()), message=None, digest=digest
+    )

@@ -14,11 +14,15 @@ EMPTY = re.compile(r"\w*\(?(\[\]|\{\}|\(\))\)?")
 
 def prefixes(path: str) -> list[str]:
     """Return the path of each enclosing value, then the path itself: `a`, `a[1]`, `a[1].b`."""
-    enclosing, depth = [], 0
+    enclosing = []
+    depth = 0  # of brackets; TOKEN skips those inside quotes
     for token in TOKEN.finditer(path):
         if token[0] in ("[", ".") and not depth and token.start():
             enclosing.append(path[: token.start()])
-        depth += (token[0] == "[") - (token[0] == "]")
+        if token[0] == "[":
+            depth += 1
+        elif token[0] == "]":
+            depth -= 1
     return [*enclosing, path]
 
 
@@ -52,11 +56,13 @@ def missing_parts(paths: Mapping[str, str], other: Mapping[str, str]) -> Iterato
 def format_replacement(old: str, new: str) -> str:
     """Return "old → new". Long values are cut to the place where they begin to differ."""
     is_long = max(len(old), len(new)) > MAX_VALUE
-    common = sum(takewhile(bool, map(str.__eq__, old, new)))
+    common = sum(takewhile(bool, map(str.__eq__, old, new)))  # the length of the common prefix
     start = max(0, common - MAX_VALUE // 4) if is_long else 0
     return f"{excerpt(old, start)} → {excerpt(new, start)}"
 
 
 def excerpt(text: str, start: int = 0) -> str:
     end = start + MAX_VALUE
-    return "…" * (start > 0) + text[start:end] + "…" * (end < len(text))
+    before = "…" if start > 0 else ""
+    after = "…" if end < len(text) else ""
+    return before + text[start:end] + after

@@ -22,7 +22,7 @@ from roamcheck.nodes.values.identity import index_of, is_same
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from . import fates, fault_text
-from .changes import Change, diff_multiset, diff_queue, diff_values, display_value
+from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display_value
 from .elapsed import is_tick
 from .links import LinkSlots
 from .trace import Presenter, Trace, TraceStep
@@ -80,6 +80,7 @@ class NodePresenter(Presenter):
             return f"{display_value(message)} (describe raised {summarize(error)})"
 
     def failed_input(self, step: Step, before: State, error: Exception) -> Any:
+        """Return the input of the handler that raised, if the step's headline can name it."""
         if not isinstance(error, HandlerError) or not isinstance(call := error.source, HandlerCall):
             return None
         arguments = dict(step.arguments)
@@ -114,11 +115,13 @@ class NodePresenter(Presenter):
             text := fault_text.fault_headline(step)
         ):
             return text
-        arguments, consumed_slot = step.arguments, step.step.footprint.takes
-        message = (self.format_message if "from" in arguments else display_value)(step.consumed)
+        arguments = step.arguments
+        consumed_slot = step.step.footprint.takes
+        show = self.format_message if "from" in arguments else display_value
+        message = show(step.consumed)
         if step.step.fairness_class is None:  # a hand-written transition system
             source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
-            return f"{step.step}{source and f' receives {message} from {source}'}"
+            return f"{step.step} receives {message} from {source}" if source else str(step.step)
         if (fate := fates.input_fate(step)) == fates.BLOCKED:
             return (
                 f"{message} from {arguments['from']} to {arguments['to']} {fates.FATE_TEXTS[fate]}"
@@ -135,8 +138,11 @@ class NodePresenter(Presenter):
         values = {"consumed": message, "message": None, **arguments}
         return HEADLINES[step.action].format_map(values) + fault_text.connection_suffix(step)
 
-    def changes(self, step: TraceStep) -> list[Change]:
-        links, of_nodes, others = LinkSlots.of(step.model), list[Change](), list[Change]()
+    def changes(self, step: TraceStep) -> list[SlotChange]:
+        """Return the changes of nodes first, then those of channels and other slots."""
+        links = LinkSlots.of(step.model)
+        of_nodes: list[SlotChange] = []
+        others: list[SlotChange] = []
         for slot, spec in enumerate(step.model.layout.slots):
             is_connection = links.channels.get(slot) in links.live.values()
             if isinstance(step.before[slot], NodeState):
@@ -146,9 +152,10 @@ class NodePresenter(Presenter):
         of_nodes += (*fault_text.timer_changes(step), *fault_text.connection_changes(step))
         return [*of_nodes, *fault_text.message_changes(step), *others]
 
-    def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[Change]:
+    def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[SlotChange]:
         """Yield the changes of one slot, without the message that the headline names."""
-        spec, arguments = step.model.layout.slots[slot], step.arguments
+        spec = step.model.layout.slots[slot]
+        arguments = step.arguments
         old, new = step.before[slot], step.after[slot]
         is_source = spec.name == f"{arguments.get('from')}→{arguments.get('to')}"
         is_taken = is_source and step.action == "deliver" and not is_same(old, new)
@@ -159,7 +166,8 @@ class NodePresenter(Presenter):
             old = old[:position] + old[position + 1 :]
         if is_same(old, new):
             return iter(())
-        name, show = spec.name.strip("()"), self.format_message if is_channel else display_value
+        name = spec.name.strip("()")
+        show = self.format_message if is_channel else display_value
         if spec.name.startswith("(links of "):
             return fault_text.request_changes(name, old, new)
         if isinstance(old, tuple) and spec.append is not extend:
@@ -168,7 +176,7 @@ class NodePresenter(Presenter):
             texts = diff_queue(old, new, show)
         else:
             texts = diff_values(old, new)
-        return (Change(name, text) for text in texts)
+        return (SlotChange(name, text) for text in texts)
 
     def slot_lines(self, value: Value) -> list[str]:
         """Format one state variable in full: a node, the remaining budget or a channel."""
@@ -202,10 +210,12 @@ class NodePresenter(Presenter):
         return messages
 
     def explain(self, trace: Trace) -> str:
+        """Return the trace as text, beginning with its initial state if there are several."""
         count = len(trace.model.initial_states)
         if count == 1:
             return super().explain(trace)
-        initial, names = trace.vectors[0], [spec.name for spec in trace.model.layout.slots]
+        initial = trace.vectors[0]
+        names = [spec.name for spec in trace.model.layout.slots]
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
         lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
         lines += [f"{INDENT}{name} = {display_value(value)}" for name, value in values.items()]

@@ -76,7 +76,5 @@ class Recording(ABC):
         return []
 
     def correction(self, step: TraceStep) -> str | None:
-        """Describe the later bug fix that explains why an old trace differs at this step, if
-        any.
-        """
+        """Describe the later bug fix, if any, that makes an old trace differ at this step."""
         return None

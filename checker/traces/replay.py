@@ -38,17 +38,18 @@ def execute_step(
 ) -> TraceStep | Disabled:
     """Fire `model.steps[index]`. An exception in a handler is recorded in the result."""
     step = model.steps[index]
+    traced = partial(TraceStep, presenter, model, number=number, index=index, before=state)
     try:
         after = fire(model, step, state)
     except Exception as error:
         if not is_handler_failure(model, error):
             raise
         consumed = presenter.failed_input(step, state, error)
-        return TraceStep(presenter, model, number, index, consumed, state, state, error)
+        return traced(consumed=consumed, after=state, error=error)
     if isinstance(after, Disabled):
         return after
-    consumed, events = presenter.message(step, state), presenter.events(step, state)
-    return TraceStep(presenter, model, number, index, consumed, state, after, events=events)
+    consumed = presenter.message(step, state)
+    return traced(consumed=consumed, after=after, events=presenter.events(step, state))
 
 
 def build_trace(
@@ -61,7 +62,8 @@ def build_trace(
     seed: int | None = None,
 ) -> Trace:
     """Execute `path` and, given a `property`, confirm the violation. Raises ReplayMismatch."""
-    state, steps = model.initial_states[path.initial], []
+    state = model.initial_states[path.initial]
+    steps = []
     for number, index in enumerate(path.steps, 1):
         step = execute_step(system.presenter, model, number, index, state)
         if isinstance(step, Disabled):
@@ -72,10 +74,9 @@ def build_trace(
     trace = Trace(system, model, path.initial, tuple(with_times(steps)), engine=engine, seed=seed)
     if property is None:
         return trace
-    loop, expected = (
-        (path.loop, path.violation) if isinstance(path, Counterexample) else (None, None)
-    )
-    return with_violation(trace, property, loop, expected)
+    if isinstance(path, Counterexample):
+        return with_violation(trace, property, path.loop, path.violation)
+    return with_violation(trace, property, loop=None, expected=None)
 
 
 def with_violation(trace: Trace, name: str, loop: int | None, expected: Violation | None) -> Trace:
@@ -115,7 +116,8 @@ def replay_recording(system: System, recording: Recording) -> Trace:
 
 def starts_in(recording: Recording, model: Model) -> bool:
     """Return whether the model has the recorded initial state."""
-    header, states = recording.header, model.initial_states
+    header = recording.header
+    states = model.initial_states
     return header.initial < len(states) and recording.has_state(0, states[header.initial])
 
 
@@ -130,6 +132,7 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     corrections: list[str] = []
     try:
         steps = replay_steps(system.presenter, model, recording, corrections)
+        # A correction may drop steps, so the rest and the start of the cycle are renumbered.
         loop = header.loop and sum(step.number <= header.loop for step in steps)
         steps = tuple(
             replace(step, number=number) for number, step in enumerate(with_times(steps), 1)
@@ -158,7 +161,8 @@ def replay_steps(
     """
     header = recording.header
     indices = {(s.action, frozenset(s.arguments)): i for i, s in enumerate(model.steps)}
-    state, steps = model.initial_states[header.initial], []
+    state = model.initial_states[header.initial]
+    steps = []
     for recorded in recording.steps:
         mismatch = partial(step_mismatch, model, state, recorded.number)
         index = indices.get((recorded.kind, frozenset(recorded.arguments)))
@@ -167,7 +171,7 @@ def replay_steps(
         if index is None:
             raise mismatch(f"the model has no step {recorded}")
         step = execute_step(presenter, model, recorded.number, index, state)
-        if not is_recorded(recording, step):
+        if not is_recorded(recording, step):  # an old label may stand for several steps
             others = [
                 execute_step(presenter, model, recorded.number, other, state)
                 for other in recording.steps_with_legacy_label(model, recorded)
@@ -215,8 +219,10 @@ def step_mismatch(model: Model, state: State, number: int, reason: str) -> Repla
     if len(names) > MAX_STEPS_LISTED:
         listed += f" and {len(names) - MAX_STEPS_LISTED} more"
     replayed = number - 1
-    prefix = f"the first {replayed} step{'s replay' if replayed > 1 else ' replays'}"
-    prefix = prefix if replayed else "no step replays"
+    if replayed > 1:
+        prefix = f"the first {replayed} steps replay"
+    else:
+        prefix = "the first 1 step replays" if replayed else "no step replays"
     return ReplayMismatch(f"step {number}: {reason}; {prefix}; enabled there: {listed}", replayed)
 
 
@@ -289,7 +295,8 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
         headline = str(replace(step, time=None))
         return headline, step.error and summarize(step.error), content(step.after)
 
-    start, indices = content(trace.vectors[0]), []
+    start = content(trace.vectors[0])
+    indices = []
     initial, state = next((i, s) for i, s in enumerate(model.initial_states) if content(s) == start)
     for recorded in trace.steps:
         candidates = (

@@ -26,7 +26,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
-from .changes import Change, display_value
+from .changes import SlotChange, display_value
 from .display import display_violation
 from .elapsed import is_tick, tick_seconds
 from .fates import TrackedMessage
@@ -90,7 +90,7 @@ class TraceStep:
         return dict(self.step.arguments)
 
     @property
-    def changes(self) -> Sequence[Change]:
+    def changes(self) -> Sequence[SlotChange]:
         """The differences between the states before and after."""
         return self.presenter.changes(self) if self.error is None else ()
 
@@ -136,7 +136,9 @@ class Trace:
     @builtins.property
     def time(self) -> float | None:
         """The seconds that elapse, or None if the network has no `latency`."""
-        return self.steps[-1].time if self.steps else 0.0 if model_tick(self.model) else None
+        if self.steps:
+            return self.steps[-1].time
+        return 0.0 if model_tick(self.model) else None
 
     @builtins.property
     def merged_steps(self) -> list[TraceStep]:
@@ -160,7 +162,7 @@ class Trace:
         """The initial state, then the state after each step. Mutable objects are fresh copies."""
         queues = LinkSlots.of(self.model).queues
 
-        def view(state: Any) -> StateView:
+        def view(state: State) -> StateView:
             nodes = self.system.presenter.nodes(self.model, state)
             return StateView(
                 {name: live_node(node) for name, node in nodes.items()},
@@ -275,7 +277,7 @@ class Presenter(ABC):
         """Return the step as a sentence."""
 
     @abstractmethod
-    def changes(self, step: TraceStep) -> Sequence[Change]:
+    def changes(self, step: TraceStep) -> Sequence[SlotChange]:
         """Return what the step changed."""
 
     @abstractmethod
@@ -332,7 +334,7 @@ class Presenter(ABC):
 
     def step_lines(self, step: TraceStep) -> Iterator[str]:
         """Yield the step's headline and changes."""
-        span = f" (steps {step.number - step.count + 1}–{step.number})" * (step.count > 1)
+        span = f" (steps {step.number - step.count + 1}–{step.number})" if step.count > 1 else ""
         yield f"{step.number:>4}  {step}{span}"
         yield from (f"{INDENT}{change}" for change in step.changes)
 

@@ -35,7 +35,8 @@ class StateSpace(ABC, Generic[S]):
     """A model's states in some representation `S`, with quiescence and fairness defined on it."""
 
     def __init__(self, model: Model) -> None:
-        self.model, self.fairness = model, Fairness(model)
+        self.model = model
+        self.fairness = Fairness(model)
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
         self.guarded = [index for index, step in enumerate(model.steps) if step.guards]
 
@@ -75,9 +76,7 @@ class StateSpace(ABC, Generic[S]):
         return [violation for violation in results if violation is not None]
 
     def is_quiescent(self, node: S) -> bool:
-        """Return whether the protocol has nothing to do in this state; the environment still
-        may.
-        """
+        """Return whether the protocol has nothing to do here; the environment still may."""
         if self.model.declares_quiescence:
             return self.model.quiescent(self.state(node))
         node_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_node_step)
@@ -172,7 +171,8 @@ def finite_violations(
     space: StateSpace[S], prop: Property, states: Sequence[S]
 ) -> list[Violation] | str:
     """Return the violations that a finite execution shows, or why it cannot show any."""
-    last, kind = states[-1], prop.kind
+    last = states[-1]
+    kind = prop.kind
     if kind in (
         PropertyKind.QUIESCENT,
         PropertyKind.RUN,
@@ -233,7 +233,7 @@ def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S],
     The execution stays in `states[loop:]` forever.
     """
     for premise, goal in zip(prop.predicates[::2], prop.predicates[1::2], strict=True):
-        start = len(states)
+        start = len(states)  # of the longest suffix in which the goal never holds
         while start and space.evaluate(goal, states[start - 1]) is not None:
             start -= 1
         if start <= loop and any(space.evaluate(premise, s) is None for s in states[start:]):
@@ -243,12 +243,14 @@ def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S],
 
 def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:
     """Return how a cycle breaks weak fairness or fair loss, or None if it is fair."""
-    fairness, all_steps = space.fairness, space.model.steps
+    fairness = space.fairness
+    all_steps = space.model.steps
     edges = [*zip(steps, map(space.fairness_class, states, steps), strict=True)]
     taken = {number for step, number in edges if fairness.is_fair[step]}
     for step, number in edges:
         if fairness.is_loss[step] and number not in taken:
             return f"the cycle is not fair: {all_steps[step]} loses every copy of a message"
+    # The fairness classes that are never taken, yet enabled in every state so far; a step of each.
     starved: dict[Hashable, int] | None = None
     for state in states:
         fair = [
@@ -270,7 +272,8 @@ def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
         return True
     goal = states[-2 if prop.kind is PropertyKind.STABILIZATION else -1]
     steps = [step for step in model.steps if step.kind in (StepKind.PROTOCOL, StepKind.MAY)]
-    visited, queue = {states[-1]}, [states[-1]]
+    visited = {states[-1]}
+    queue = [states[-1]]
     for state in queue:  # breadth first; the queue grows during the loop
         for step in steps:
             after = fire(model, step, state)

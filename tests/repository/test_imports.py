@@ -41,10 +41,7 @@ IMPORTED_IN = {  # the only places that may import each library
         "checker/explorer/enumeration/",
         "checker/pubsub/solver.py",
     ),
-    "hypothesis": (
-        "checker/explorer/sampling/hypothesis_guide.py",
-        "checker/explorer/sampling/database.py",
-    ),
+    "hypothesis": ("checker/explorer/sampling/hypothesis_guide.py",),
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",

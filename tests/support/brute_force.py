@@ -18,9 +18,9 @@ from roamcheck.checker.explorer.enumeration.space import (
     NONE,
     PUBLISHER_MOVE,
     Action,
-    Bounds,
     Candidate,
-    Size,
+    EnumerationBounds,
+    ScenarioSize,
     actions,
     is_feasible,
 )
@@ -32,7 +32,7 @@ LABEL_MATCHERS = {
 }
 
 
-def isomorphism_classes(bounds: Bounds) -> list[nx.DiGraph]:
+def isomorphism_classes(bounds: EnumerationBounds) -> list[nx.DiGraph]:
     """Return one graph per isomorphism class of feasible scenarios."""
     buckets: dict[int, list[nx.DiGraph]] = {}
     for size in bounds.sizes:
@@ -48,7 +48,7 @@ Fact = tuple[str, tuple[tuple[str, int], ...]]  # a relation and its (sort, inde
 Renaming = dict[str, tuple[int, ...]]
 
 
-def burnside_count(size: Size, bounds: Bounds) -> int:
+def burnside_count(size: ScenarioSize, bounds: EnumerationBounds) -> int:
     """Count the isomorphism classes: each labelled scenario adds |stabiliser| / |group|."""
     total = Fraction(0)
     overlays: list[nx.DiGraph] = []
@@ -79,7 +79,7 @@ def overlay(parents: tuple[int, ...]) -> nx.DiGraph:
     return graph
 
 
-def renamings(brokers: list[tuple[int, ...]], size: Size) -> Iterator[Renaming]:
+def renamings(brokers: list[tuple[int, ...]], size: ScenarioSize) -> Iterator[Renaming]:
     """Combine each given broker permutation with all permutations of the other sorts."""
     others = (size.subscribers, size.publishers, size.filters, size.events, size.moves)
     for g in product(brokers, *(permutations(range(n)) for n in others)):
@@ -141,7 +141,7 @@ def graph_hash(graph: nx.DiGraph) -> int:
 
 
 def labelled(
-    size: Size, bounds: Bounds, overlays: Iterable[tuple[int, ...]] | None = None
+    size: ScenarioSize, bounds: EnumerationBounds, overlays: Iterable[tuple[int, ...]] | None = None
 ) -> Iterator[Candidate]:
     """Yield every labelled candidate, optionally restricted to `overlays`."""
     spots = [*product(range(size.brokers), range(size.filters))]

@@ -33,10 +33,10 @@ from roamcheck.checker.explorer.enumeration.space import (
     KINDS,
     LINK_KINDS,
     NONE,
-    Bounds,
     BoundsError,
     Candidate,
-    Size,
+    EnumerationBounds,
+    ScenarioSize,
     to_scenario,
 )
 from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
@@ -84,7 +84,7 @@ class Range(click.ParamType[range]):
 
 def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add `--enumerate` and its bounds to a command."""
-    defaults = Size()
+    defaults = ScenarioSize()
     options = [
         click.option(
             "--enumerate",
@@ -159,8 +159,8 @@ def reject_enumeration_bounds(*used: str) -> None:
     warn_unused(harmless, "without --enumerate")
 
 
-def to_bounds(options: EnumerationOptions) -> Bounds:
-    """Validate the command-line options and convert them to `Bounds`. Raises BoundsError."""
+def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
+    """Validate the command-line options and convert them to bounds. Raises BoundsError."""
     from roamcheck.spec.protocols import OVERLAY
 
     heartbeats = options["overlay"] == "heartbeat"
@@ -174,7 +174,7 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
     values: dict[str, Any] = {**options}
     if values.get("protocol") == OVERLAY:  # this protocol has no clients
         values |= dict.fromkeys(CLIENT_SIZES, (0,))
-    sizes = tuple(Size(*numbers) for numbers in product(*(values[name] for name in SIZES)))
+    sizes = tuple(ScenarioSize(*numbers) for numbers in product(*(values[name] for name in SIZES)))
     for name in ("brokers", "components"):
         if 0 in values[name]:
             raise BoundsError(f"--{name} 0: must be at least 1")
@@ -189,7 +189,7 @@ def to_bounds(options: EnumerationOptions) -> Bounds:
             f"--{name} {largest[name]}: too many for symmetry reduction, which tries at most"
             f" {MAX_CANDIDATES:,} renamings per scenario; use a smaller value"
         )
-    return Bounds(
+    return EnumerationBounds(
         sizes=sizes,
         kinds=tuple(sorted({KINDS.index(kind_name) for kind_name in kinds})),
         rooted=options["leaders"] == "each",
@@ -221,7 +221,7 @@ def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
             )
 
 
-def scenario_name(size: Size, number: int) -> str:
+def scenario_name(size: ScenarioSize, number: int) -> str:
     """Return a name such as `b4-s1-m2-000017`."""
     return f"b{size.brokers}-s{size.subscribers}-m{size.moves}-{number:06}"
 

@@ -66,9 +66,11 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
     result = check_system(scenario_system(config, mutant=task.mutant), options=options)
     if result.stats.interrupted:
         raise KeyboardInterrupt
-    verdicts, causes = [], []
+    verdicts = []
+    causes = []
     for name in config.properties:
-        verdict, trace = result[name].verdict, result[name].trace
+        verdict = result[name].verdict
+        trace = result[name].trace
         verdicts.append((name, result[name].status, trace.length if trace else None))
         if isinstance(verdict, Violated) and trace:
             path = verdict.counterexample
@@ -79,7 +81,12 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
     warnings = result.warnings if reason is None else (reason,)
     failed = "; ".join(result.disagreements) if result.failure is None else str(result.failure)
     return ScenarioResult(
-        scenario, result.stats.states, tuple(verdicts), tuple(causes), warnings, failed or None
+        scenario=scenario,
+        states=result.stats.states,
+        verdicts=tuple(verdicts),
+        causes=tuple(causes),
+        warnings=warnings,
+        failed=failed or None,
     )
 
 
@@ -125,18 +132,15 @@ class BatchSummary:
             else:
                 group.count += 1
                 if length < group.length:
-                    group.length, group.scenario = length, result.scenario
+                    group.length = length
+                    group.scenario = result.scenario
 
     @property
     def exit_code(self) -> ExitCode:
         """The overall exit code. A violation takes precedence over an undecided result."""
-        return (
-            ExitCode.VIOLATED
-            if self.violating
-            else ExitCode.UNDECIDED
-            if self.undecided or self.failed
-            else ExitCode.HOLDS
-        )
+        if self.violating:
+            return ExitCode.VIOLATED
+        return ExitCode.UNDECIDED if self.undecided or self.failed else ExitCode.HOLDS
 
     def ranked_causes(self) -> list[tuple[Cause, CauseGroup]]:
         """Return the causes: required properties first, then by decreasing frequency."""
@@ -170,6 +174,7 @@ def check_scenarios(
         try:
             while chunk := list(islice(source, CHUNK_SIZE)):
                 pending.append(pool.submit(_check_chunk, chunk, task))
+                # Bound the queue, since the scenarios may be too many to hold in memory.
                 while len(pending) > 4 * processes or (pending and pending[0].done()):
                     yield from pending.popleft().result()
             while pending:

@@ -169,23 +169,16 @@ def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
 def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
     """Return the formula for a phrase that counts actions, such as "two migrations concurrent"."""
     numeral = match["number"]
-    number, candidates = (
-        NUMBERS[numeral] if numeral in NUMBERS else int(numeral),
-        units_of_kind(problem, match[3]),
-    )
+    number = NUMBERS[numeral] if numeral in NUMBERS else int(numeral)
+    candidates = units_of_kind(problem, match[3])
     if match["how"]:
-        return z3.Or(
-            *(
-                z3.And(
-                    *(has_kind for _, has_kind in subset),
-                    *(
-                        _pair_constraint(problem, i, j, match["how"])
-                        for (i, _), (j, _) in combinations(subset, 2)
-                    ),
-                )
-                for subset in combinations(candidates, number)
-            )
-        )
+        alternatives = []  # some `number` of the units have the kind, and are pairwise so related
+        for subset in combinations(candidates, number):
+            kinds = [has_kind for _, has_kind in subset]
+            pairs = combinations([unit for unit, _ in subset], 2)
+            relations = [_pair_constraint(problem, i, j, match["how"]) for i, j in pairs]
+            alternatives.append(z3.And(*kinds, *relations))
+        return z3.Or(*alternatives)
     literals = [(has_kind, 1) for _, has_kind in candidates]
     if not literals:
         return z3.BoolVal(number == 0 or match["least"] == "at most ")
@@ -194,6 +187,7 @@ def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
 
 
 def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -> z3.BoolRef:
+    """Return the formula: units `i` and `j` are concurrent, or else ordered either way."""
     return (
         problem.concurrent(i, j) if relation == " concurrent" else z3.Not(problem.concurrent(i, j))
     )
@@ -266,7 +260,8 @@ def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRe
 
 @_rule("the same broker moves twice")
 def _broker_moves_twice(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    brokers, pairs = range(problem.size.brokers), [*combinations(range(problem.size.moves), 2)]
+    brokers = range(problem.size.brokers)
+    pairs = [*combinations(range(problem.size.moves), 2)]
 
     def moved(k: int, b: int) -> z3.BoolRef:
         return problem.move_matches(k, lambda action: _is_broker_move(action) and action[1] == b)
@@ -321,6 +316,7 @@ def _client_position(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Bool
     "(?:the |a )?publisher and (?:the |a )?subscriber at (?P<how>the same broker|different brokers)"
 )
 def _clients_colocated(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: some publisher and subscriber start at the same broker (or do not)."""
     same = match["how"] == "the same broker"
     pairs = [
         (p, s)
@@ -363,8 +359,8 @@ def _event_matches(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRe
         *(
             z3.And(subscription[s], event[e])
             for subscription, event in pairs
-            for s in subscription
-            for e in event
+            for s in subscription  # (broker, filter)
+            for e in event  # (publisher, filter)
             if s[1] == e[1]
         )
     )

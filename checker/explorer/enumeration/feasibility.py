@@ -72,7 +72,9 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
 
     The guards mirror those of the environment and overlay steps in `model/pubsub/`.
     """
-    overlay, b, to = state.overlay, BrokerId(move.broker or ""), BrokerId(move.to or "")
+    overlay = state.overlay
+    b = BrokerId(move.broker or "")
+    to = BrokerId(move.to or "")
     client = move.subscriber or move.publisher or ""
     match move.do:
         case "publish":
@@ -88,11 +90,12 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
             return state.with_attachment(client, to) if state.broker_of(client) is None else None
         case "link-down" | "link-up" if isinstance(overlay, HeartbeatOverlay):
             assert move.link is not None
-            pair, up = link(*map(BrokerId, move.link)), move.do == "link-up"
+            pair = link(*map(BrokerId, move.link))
+            up = move.do == "link-up"
             if (pair in overlay.radio) == up:
                 return None
             others = tuple([edge for edge in overlay.radio if edge != pair])
-            return replace(state, overlay=overlay.with_radio((*others, *[pair] * up)))
+            return replace(state, overlay=overlay.with_radio((*others, pair) if up else others))
         case "link-down":
             assert move.link is not None
             u, v = map(BrokerId, move.link)
@@ -103,12 +106,9 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
             old = overlay.follows(b)
             if old == to or to in overlay.branch(b):
                 return None
-            return replace(
-                state,
-                overlay=(overlay if old is None else overlay.without_link(b, old)).after_migration(
-                    b, to
-                ),
-            )
+            if old is not None:
+                overlay = overlay.without_link(b, old)
+            return replace(state, overlay=overlay.after_migration(b, to))
         case "merge":
             if to in overlay.component(b) or any(
                 path[0] in (*overlay.component(b), *overlay.component(to))
@@ -127,13 +127,12 @@ def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> Topolog
                 overlay = overlay.without_link(b, neighbour)
             if move.state == "volatile":
                 overlay = overlay.with_parent(b, None)
-            crashed = replace(
+            return replace(
                 state,
                 overlay=overlay,
                 attachments=tuple(
                     (name, None if at == b else at) for name, at in state.attachments
                 ),
             )
-            return crashed
         case _:  # subscribe and unsubscribe are always enabled
             return state

@@ -28,12 +28,12 @@ from .space import (
     NONE,
     VOLATILE,
     Action,
-    Bounds,
     Candidate,
+    EnumerationBounds,
     Parents,
     Radio,
     Renaming,
-    Size,
+    ScenarioSize,
     actions,
     are_isomorphic,
     is_canonical,
@@ -52,6 +52,12 @@ def add_choice(solver: z3.Solver, name: str, values: Sequence[Hashable]) -> Choi
     choice = {value: z3.Bool(f"{name}={value}") for value in values}
     solver.add(z3.PbEq([(literal, 1) for literal in choice.values()], 1))
     return choice
+
+
+def any_value(choices: Sequence[Choice], field: int, equals: int) -> z3.BoolRef:
+    """Return the formula: some choice takes a tuple whose item `field` is `equals`."""
+    options = (option for choice in choices for option in choice.items())
+    return z3.Or(*(literal for value, literal in options if value[field] == equals))
 
 
 def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool:
@@ -125,8 +131,8 @@ def _solutions(
 class ScenarioEncoding:
     """The SAT encoding of all scenarios of one size on one overlay."""
 
-    bounds: Bounds
-    size: Size
+    bounds: EnumerationBounds
+    size: ScenarioSize
     parents: Parents
     constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = ()
     radio: Radio | None = None  # only for heartbeat overlays
@@ -210,29 +216,12 @@ class ScenarioEncoding:
 
     def add_constraints(self) -> None:
         """Add the well-formedness, symmetry-breaking and `--where` constraints to the solver."""
-        size, solver = self.size, self.solver
+        size = self.size
+        solver = self.solver
         for f in range(size.filters):  # every filter is used
-            solver.add(
-                z3.Or(
-                    *(
-                        lit
-                        for choice in (*self.subscribers, *self.events)
-                        for (_, topic), lit in choice.items()
-                        if topic == f
-                    )
-                )
-            )
-        for p in range(size.publishers):
-            solver.add(
-                z3.Or(
-                    *(
-                        lit
-                        for choice in self.events
-                        for (publisher, _), lit in choice.items()
-                        if publisher == p
-                    )
-                )
-            )
+            solver.add(any_value([*self.subscribers, *self.events], field=1, equals=f))
+        for p in range(size.publishers):  # every publisher has an event
+            solver.add(any_value(self.events, field=0, equals=p))
         # In the canonical form, the moves are sorted.
         for current, following in zip(self.moves, self.moves[1:], strict=False):
             solver.add(
@@ -243,6 +232,7 @@ class ScenarioEncoding:
                     if b < a
                 )
             )
+        # The order is transitive.
         units = range(size.units)
         solver.add(
             *(
@@ -314,23 +304,26 @@ class ScenarioEncoding:
 
     def candidate(self, placement: Sequence[Any]) -> Candidate:
         """Return a candidate with this placement of clients and events, and no moves."""
-        s, p = self.size.subscribers, self.size.publishers
+        first_publisher = self.size.subscribers
+        first_event = first_publisher + self.size.publishers
         return Candidate(
-            self.size,
-            self.parents,
-            tuple(placement[:s]),
-            tuple(placement[s : s + p]),
-            tuple(placement[s + p :]),
-            (),
-            (),
-            self.radio,
+            size=self.size,
+            parents=self.parents,
+            subscribers=tuple(placement[:first_publisher]),
+            publishers=tuple(placement[first_publisher:first_event]),
+            events=tuple(placement[first_event:]),
+            moves=(),
+            before=(),
+            radio=self.radio,
         )
 
     def completions(
         self, candidate: Candidate, assumptions: list[z3.BoolRef], symmetries: tuple[Renaming, ...]
     ) -> Iterator[Candidate]:
         """Yield the canonical, feasible extensions of a placement with moves and their order."""
-        moves, ordering, pairs = self.moves, [*self.order.values()], [*self.order]
+        moves = self.moves
+        ordering = [*self.order.values()]
+        pairs = [*self.order]
         for values in _solutions(self.solver, [*moves, *ordering], tuple(assumptions)):
             order = zip(pairs, values[len(moves) :], strict=True)
             before = tuple(
@@ -344,11 +337,15 @@ class ScenarioEncoding:
         """Estimate the number of solutions with Knuth's estimator: the product of the branching
         factors along one random path.
         """
-        decisions, assumptions, weight = (
-            [*self.subscribers, *self.publishers, *self.events, *self.moves, *self.order.values()],
-            list[z3.BoolRef](),
-            1.0,
-        )
+        decisions = [
+            *self.subscribers,
+            *self.publishers,
+            *self.events,
+            *self.moves,
+            *self.order.values(),
+        ]
+        assumptions: list[z3.BoolRef] = []
+        weight = 1.0
         for choice in decisions:
             feasible = [
                 literal
@@ -363,7 +360,8 @@ class ScenarioEncoding:
 
 
 def encodings(
-    bounds: Bounds, constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = ()
+    bounds: EnumerationBounds,
+    constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = (),
 ) -> Iterator[ScenarioEncoding]:
     """Yield an encoding for each size and overlay."""
     for size in bounds.sizes:
@@ -376,7 +374,8 @@ def encodings(
 
 
 def enumerate_scenarios(
-    bounds: Bounds, constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = ()
+    bounds: EnumerationBounds,
+    constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = (),
 ) -> Iterator[Candidate]:
     """Yield one scenario per isomorphism class that satisfies the bounds and constraints.
 
@@ -387,14 +386,15 @@ def enumerate_scenarios(
 
 
 def estimate(
-    bounds: Bounds,
+    bounds: EnumerationBounds,
     constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = (),
     probes: int = 8,
     seed: int = 0,
     limit: float = inf,
 ) -> float:
     """Estimate the number of candidates before symmetry reduction; stop once it exceeds `limit`."""
-    total, random = 0.0, Random(seed)
+    total = 0.0
+    random = Random(seed)
     for problem in encodings(bounds, constraints):
         problem.add_constraints()
         total += sum(problem.estimate_solutions(random) for _ in range(probes)) / probes

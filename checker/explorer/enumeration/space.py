@@ -59,7 +59,7 @@ class BoundsError(UsageError):
 
 
 @dataclass(frozen=True, slots=True)
-class Size:
+class ScenarioSize:
     """The dimensions of a scenario."""
 
     brokers: int = 3
@@ -77,32 +77,28 @@ class Size:
 
 
 @dataclass(frozen=True, slots=True)
-class Bounds:
+class EnumerationBounds:
     """The sizes and kinds of moves to enumerate."""
 
-    sizes: tuple[Size, ...]
+    sizes: tuple[ScenarioSize, ...]
     kinds: tuple[int, ...] = DEFAULT_KINDS
     rooted: bool = True  # False: overlays that differ only in their leader are isomorphic
     ordered: bool = True  # False: all moves are concurrent
     heartbeats: bool = False  # whether the brokers build the overlay from heartbeats
 
     def __post_init__(self) -> None:
+        allowed = (*(HEARTBEAT_KINDS if self.heartbeats else DEFAULT_KINDS), PUBLISHER_MOVE)
         for kind in self.kinds:
-            if kind not in (
-                *(HEARTBEAT_KINDS if self.heartbeats else DEFAULT_KINDS),
-                PUBLISHER_MOVE,
-            ):
+            if kind in allowed:
+                continue
+            if self.heartbeats:
                 raise BoundsError(
-                    f"--kinds {KINDS[kind]}: "
-                    + (
-                        (
-                            "not available with --overlay heartbeat, where brokers migrate and"
-                            " merge by themselves; use link-up and link-down"
-                        )
-                        if self.heartbeats
-                        else "needs --overlay heartbeat; otherwise use migrate or merge"
-                    )
+                    f"--kinds {KINDS[kind]}: not available with --overlay heartbeat, where brokers"
+                    " migrate and merge by themselves; use link-up and link-down"
                 )
+            raise BoundsError(
+                f"--kinds {KINDS[kind]}: needs --overlay heartbeat; otherwise use migrate or merge"
+            )
         if not self.rooted and {MIGRATE, MERGE} & {*self.kinds}:
             raise BoundsError(
                 "--leaders one: migrations and merges depend on the leader; use --leaders"
@@ -134,7 +130,7 @@ class Candidate:
     `before` is a strict partial order on the *units*: the moves, followed by the publications.
     """
 
-    size: Size
+    size: ScenarioSize
     parents: Parents
     subscribers: tuple[tuple[int, int], ...]  # broker, filter
     publishers: tuple[int, ...]  # broker
@@ -202,11 +198,9 @@ Renaming = tuple[tuple[int, ...], ...]  # of brokers, subscribers, publishers, f
 def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
     """Apply a renaming to the candidate's subscribers, publishers and events."""
     brokers, subscribers, publishers, filters, events = renaming
-    new_subscribers, new_publishers, new_events = (
-        [(0, 0)] * len(candidate.subscribers),
-        [0] * len(candidate.publishers),
-        [(0, 0)] * len(candidate.events),
-    )
+    new_subscribers = [(0, 0)] * len(candidate.subscribers)
+    new_publishers = [0] * len(candidate.publishers)
+    new_events = [(0, 0)] * len(candidate.events)
     for s, (broker, topic) in enumerate(candidate.subscribers):
         new_subscribers[subscribers[s]] = brokers[broker], filters[topic]
     for p, broker in enumerate(candidate.publishers):
@@ -220,7 +214,8 @@ def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | Non
     """Return the renamings that leave the placement of clients and events unchanged, or None if one
     makes it lexicographically smaller. With `rooted`, tree roots must map to roots.
     """
-    size, original = candidate.size, (candidate.subscribers, candidate.publishers, candidate.events)
+    size = candidate.size
+    original = (candidate.subscribers, candidate.publishers, candidate.events)
     counts = (size.subscribers, size.publishers, size.filters, size.events)
     symmetries = []
     # Heartbeat overlays elect leaders by name, so their brokers are not interchangeable.
@@ -242,17 +237,18 @@ def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool
     """Return whether the moves and their order are lexicographically least under `symmetries`."""
     moves = range(len(candidate.moves))
     order = sorted(candidate.before)
-    for renaming in symmetries:
+    for brokers, subscribers, publishers, _, events in symmetries:
         renamed = [
-            renamed_action(move, renaming[0], renaming[1], renaming[2]) for move in candidate.moves
+            renamed_action(move, brokers, subscribers, publishers) for move in candidate.moves
         ]
         ranked = sorted(renamed)
         if tuple(ranked) > candidate.moves:
             continue
         if tuple(ranked) < candidate.moves:
             return False
+        # The renaming maps the moves to themselves, so their order decides.
         for ranks in _sorting_permutations(renamed, ranked):
-            position = [ranks[k] for k in moves] + [len(moves) + e for e in renaming[4]]
+            position = [ranks[k] for k in moves] + [len(moves) + e for e in events]
             if sorted((position[i], position[j]) for i, j in candidate.before) < order:
                 return False
     return True
@@ -330,16 +326,11 @@ def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Mo
 
     kind, x, y = action
     name = f"move-{number + 1}"
-    if kind == CLIENT_MOVE:
-        leaves = f"{name}-leaves"
-        return Move(leaves, "detach", subscriber=f"s{x + 1}"), Move(
-            name, "attach", (leaves,), subscriber=f"s{x + 1}", to=brokers[y]
-        )
-    if kind == PUBLISHER_MOVE:
-        leaves = f"{name}-leaves"
-        return Move(leaves, "detach", publisher=f"p{x + 1}"), Move(
-            name, "attach", (leaves,), publisher=f"p{x + 1}", to=brokers[y]
-        )
+    if kind in (CLIENT_MOVE, PUBLISHER_MOVE):
+        subscriber = f"s{x + 1}" if kind == CLIENT_MOVE else None
+        publisher = f"p{x + 1}" if kind == PUBLISHER_MOVE else None
+        detach = Move(f"{name}-leaves", "detach", subscriber=subscriber, publisher=publisher)
+        return detach, replace(detach, id=name, do="attach", after=(detach.id,), to=brokers[y])
     if kind in (LINK_DOWN, LINK_UP):
         return (Move(name, KINDS[kind], link=(brokers[x], brokers[y])),)
     if kind in (MIGRATE, MERGE):
@@ -356,9 +347,10 @@ def is_feasible(candidate: Candidate) -> bool:
     return all_moves_fire(to_scenario(candidate))
 
 
-def actions(size: Size, kinds: tuple[int, ...]) -> tuple[Action, ...]:
+def actions(size: ScenarioSize, kinds: tuple[int, ...]) -> tuple[Action, ...]:
     """Return all moves of the given kinds, sorted, whether or not they can fire."""
-    brokers, result = range(size.brokers), []
+    brokers = range(size.brokers)
+    result = []
     for kind in kinds:
         if kind == CLIENT_MOVE:
             result += [(kind, s, b) for s in range(size.subscribers) for b in brokers]

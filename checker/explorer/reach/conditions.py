@@ -63,7 +63,7 @@ FORMS = (
 LINK_BREAKING_ACTIONS = ("link-down", "migrate", "merge", "crash")
 
 
-class ConditionError(UsageError):
+class ReachConditionError(UsageError):
     """A `--reach` condition cannot be parsed or uses a name that is not in the scenario."""
 
 
@@ -189,7 +189,8 @@ class SameTimestamp:
         values: dict[Slot, Value],
     ) -> MonitorState:
         """Return the monitor's state after the step: `REACHED` if the condition is met."""
-        message, broker = cast(Message, head), dict(step.arguments)["to"]
+        message = cast(Message, head)
+        broker = dict(step.arguments)["to"]
         numbers = (
             [t for s, t in sequence_numbers(message) if s == self.subscriber]
             if kind(message) in self.kinds
@@ -197,12 +198,10 @@ class SameTimestamp:
         )
         memory = memory | {(broker, kind(message), t) for t in numbers}
         first, second = self.kinds
-        return (
-            REACHED
-            if any((broker, first, t) in memory and (broker, second, t) in memory for t in numbers)
-            and first != second
-            else memory
+        have_met = any(
+            (broker, first, t) in memory and (broker, second, t) in memory for t in numbers
         )
+        return REACHED if have_met and first != second else memory
 
 
 Condition = InFlight | SameTimestamp
@@ -294,14 +293,14 @@ def _present_arguments(**arguments: str | None) -> tuple[tuple[str, str], ...]:
 
 
 def parse_condition(text: str, world: World) -> Condition:
-    """Parse a `--reach` condition and validate its names. Raises ConditionError."""
+    """Parse a `--reach` condition and validate its names. Raises ReachConditionError."""
     phrase = " ".join(text.split())
     if match := _MEETING.fullmatch(phrase):
         _validate_names(world, text, {match["for"]: "subscriber"})
         return SameTimestamp((match["one"], match["other"]), match["for"])
     match = _FLIGHT.fullmatch(phrase)
     if match is None or not (match["when"] or match["falling"]):
-        raise ConditionError(
+        raise ReachConditionError(
             f"--reach {text!r}: cannot parse the condition; expected one of: {'; '.join(FORMS)}"
         )
     when = (
@@ -313,25 +312,30 @@ def parse_condition(text: str, world: World) -> Condition:
         match["u"]: "broker or client",
         match["v"]: "broker or client",
     }
-    names |= {
-        value: {"broker": "broker", "to": "broker"}.get(name, name)
-        for name, value in when.arguments
-    }
+    names |= {value: "broker" if key == "to" else key for key, value in when.arguments}
     _validate_names(world, text, {**names, **dict.fromkeys(when.link or (), "broker")})
     channel = (match["u"], match["v"]) if match["u"] else None
-    return InFlight(match["kind"], match["of"], match["for"], channel, bool(match["falling"]), when)
+    return InFlight(
+        kind=match["kind"],
+        sender=match["of"],
+        subscriber=match["for"],
+        channel=channel,
+        on_failing_link=bool(match["falling"]),
+        when=when,
+    )
 
 
 def _parse_event(text: str, phrase: str) -> StepPattern:
     for pattern, build in _WHEN:
         if match := pattern.fullmatch(phrase):
             return build(match)
-    raise ConditionError(
+    raise ReachConditionError(
         f"--reach {text!r}: cannot parse the event {phrase!r}; expected one of: {EVENTS}"
     )
 
 
 def _validate_names(world: World, text: str, names: dict[str | None, str]) -> None:
+    """Check that the scenario has each name in its role. Raises ReachConditionError."""
     events = [event.name for event in world.scenario.events]
     known: dict[str, list[str]] = {
         "broker": [*world.broker],
@@ -341,7 +345,7 @@ def _validate_names(world: World, text: str, names: dict[str | None, str]) -> No
     known["broker or client"] = [*world.broker, *world.subscriber, *world.publisher]
     for name, role in names.items():
         if name is not None and name not in known[role]:
-            raise ConditionError(
+            raise ReachConditionError(
                 f"--reach {text!r}: unknown {role} {name!r}; the scenario has"
                 f" {', '.join(known[role])}"
             )
@@ -356,7 +360,8 @@ def steps_until_reached(
     """Replay `steps` from the first initial state; return after how many the goal is met, if
     ever.
     """
-    state, memory = model.initial_states[0], goal.initial_state()
+    state = model.initial_states[0]
+    memory = goal.initial_state()
     for number, index in enumerate(steps, 1):
         step = model.steps[index]
         memory = advance_monitor(world, goal, memory, step, state)
@@ -372,7 +377,8 @@ def advance_monitor(
     world: World, goal: Condition, memory: MonitorState, step: Step, state: State
 ) -> MonitorState:
     """Return the monitor's state after `step` fires in `state`."""
-    slots, takes = goal.observed_slots(world, step), step.footprint.takes
+    slots = goal.observed_slots(world, step)
+    takes = step.footprint.takes
     if slots is None:
         return memory
     channel: Any = () if takes is None else state[takes]
@@ -400,12 +406,22 @@ def with_monitor(world: World, model: Model, goal: Condition) -> Model:
     def idle(slot: Slot, value: Value) -> bool:
         return slot == monitor_slot or model.idle(slot, value)
 
-    return Model(model.name, layout, starts, steps, (invariant,), idle, model.budget, model.spent)
+    return Model(
+        name=model.name,
+        layout=layout,
+        initial_states=starts,
+        steps=steps,
+        properties=(invariant,),
+        idle=idle,
+        budget=model.budget,
+        spent=model.spent,
+    )
 
 
 def _monitored_step(world: World, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
     """Wrap a step so that it also advances the monitor."""
-    slots, footprint = goal.observed_slots(world, step), step.footprint
+    slots = goal.observed_slots(world, step)
+    footprint = step.footprint
     if slots is None:
         return step
     extra = tuple(slot for slot in slots if slot not in footprint.reads and slot != footprint.takes)

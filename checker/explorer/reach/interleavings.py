@@ -10,10 +10,12 @@ new seed.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import takewhile
+from operator import eq
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple, cast
 
 import z3
 
@@ -56,7 +58,7 @@ class SentMessage:
 
 
 @dataclass(frozen=True, slots=True)
-class Event:
+class RunEvent:
     """A step of a run, and the slots that it touched."""
 
     step: int  # index into the model's steps
@@ -68,7 +70,7 @@ class Event:
 class RecordedRun:
     """The events and messages of a concrete execution."""
 
-    events: list[Event] = field(default_factory=list)
+    events: list[RunEvent] = field(default_factory=list)
     sent: list[SentMessage] = field(default_factory=list)
     reached: int | None = None  # number of steps after which the goal was met
 
@@ -76,6 +78,15 @@ class RecordedRun:
     def steps(self) -> tuple[int, ...]:
         """The step index of each event."""
         return tuple(event.step for event in self.events)
+
+
+class Reorderings(NamedTuple):
+    """The Z3 encoding of the reorderings of a run. The lists have a variable for each event."""
+
+    run: RecordedRun
+    solver: z3.Solver
+    included: list[z3.BoolRef]  # whether the event occurs
+    position: list[z3.ArithRef]
 
 
 @dataclass(slots=True)
@@ -92,12 +103,13 @@ class InterleavingSearch:
     """The search for an execution of one model that meets one goal."""
 
     def __init__(self, world: World, model: Model, goal: Condition, seed: int = 0) -> None:
-        self.world, self.model, self.goal, self.random = world, model, goal, Random(seed)
+        self.world = world
+        self.model = model
+        self.goal = goal
+        self.random = Random(seed)
         self.context = z3.Context()  # private, so that earlier queries cannot affect the result
         self.queue_slots = {*world.channel.values(), *world.returned.values()}
-        self.runs: deque[tuple[RecordedRun, z3.Solver, list[z3.BoolRef], list[z3.ArithRef]]] = (
-            deque()
-        )
+        self.runs: deque[Reorderings] = deque()  # solved in turn
         self.seen: set[tuple[int, ...]] = set()
 
     def search(
@@ -115,33 +127,28 @@ class InterleavingSearch:
             self.add_seed(run)
         while self.runs and tried < solutions and not stop():
             check_interrupt()
-            run, solver, included, position = self.runs[0]
-            order = self.minimal_order(solver, included, position)
+            reorderings = self.runs[0]
+            order = self.minimal_order(reorderings)
             if order is None:
                 self.runs.popleft()
                 continue
             tried += 1
-            steps = tuple(run.events[e].step for e in order)
+            steps = tuple(reorderings.run.events[e].step for e in order)
             replay = self.execute(steps)
             replayed += replay.steps[: len(steps)] == steps
             if replay.reached is not None:
-                return InterleavingResult(replay.steps[: replay.reached], tried, replayed, False)
-            common_length = next(
-                (
-                    i
-                    for i, (actual, proposed) in enumerate(zip(replay.steps, steps, strict=False))
-                    if actual != proposed
-                ),
-                min(len(replay.steps), len(steps)),
-            )
-            self.block_prefix(run, solver, included, position, order[: common_length + 1])
+                return InterleavingResult(
+                    replay.steps[: replay.reached], tried, replayed, exhausted=False
+                )
+            common_length = sum(takewhile(bool, map(eq, replay.steps, steps)))
+            self.block_prefix(reorderings, order[: common_length + 1])
             self.add_seed(replay)
             self.runs.rotate(-1)
         return InterleavingResult(
-            None if fallback is None else fallback.steps[: fallback.reached],
-            tried,
-            replayed,
-            not self.runs,
+            steps=None if fallback is None else fallback.steps[: fallback.reached],
+            solutions=tried,
+            replayed=replayed,
+            exhausted=not self.runs,
         )
 
     # ---- runs ------------------------------------------------------------------------------------
@@ -151,10 +158,15 @@ class InterleavingSearch:
 
         Stops when the goal is met, unless `past_goal` is set.
         """
-        run, state, memory = RecordedRun(), self.model.initial_states[0], self.goal.initial_state()
+        run = RecordedRun()
+        state = self.model.initial_states[0]
+        memory = self.goal.initial_state()
+        # The messages in flight on each channel, as indices into `run.sent`.
         queues: dict[Slot, list[int]] = {slot: [] for slot in self.queue_slots}
         for slot in self.queue_slots:
-            self.record_sends(run, queues, slot, state[slot], None)
+            self.record_sends(
+                run, queues, slot, cast("tuple[Message, ...]", state[slot]), event=None
+            )
         planned = iter(steps)
         while len(run.events) < MAX_RUN_LENGTH:
             index = next(planned, None)
@@ -186,15 +198,13 @@ class InterleavingSearch:
         enabled: dict[str, list[tuple[int, State]]] = {"triggers": [], "moves": [], "protocol": []}
         for index, step in enumerate(self.model.steps):
             successor = fire(self.model, step, state)
-            if not isinstance(successor, Disabled):
-                is_trigger = isinstance(self.goal, InFlight) and self.goal.when.matches(step)
-                enabled[
-                    "triggers"
-                    if is_trigger
-                    else "protocol"
-                    if step.kind is StepKind.PROTOCOL
-                    else "moves"
-                ].append((index, successor))
+            if isinstance(successor, Disabled):
+                continue
+            if isinstance(self.goal, InFlight) and self.goal.when.matches(step):
+                name = "triggers"
+            else:
+                name = "protocol" if step.kind is StepKind.PROTOCOL else "moves"
+            enabled[name].append((index, successor))
         groups = [group for group in enabled.values() if group]
         return self.random.choice(self.random.choice(groups)) if groups else None
 
@@ -207,20 +217,16 @@ class InterleavingSearch:
         successor: State,
     ) -> None:
         """Append an event to the run, with the messages that it consumed, sent and dropped."""
-        number, footprint = (
-            len(run.events),
-            footprint_in_state(self.model, self.model.steps[index], state),
-        )
+        number = len(run.events)
+        footprint = footprint_in_state(self.model, self.model.steps[index], state)
         assert isinstance(footprint, Footprint)
         taken = None
         if footprint.takes is not None and queues.get(footprint.takes):
             taken = queues[footprint.takes].pop(0)
             self.record_removal(run, taken, number)
-        for slot in self.queue_slots & {
-            *footprint.reads,
-            *footprint.appends,
-            *(() if footprint.takes is None else (footprint.takes,)),
-        }:
+        takes = () if footprint.takes is None else (footprint.takes,)
+        touched = {*footprint.reads, *footprint.appends, *takes}
+        for slot in self.queue_slots & touched:
             before: Any = state[slot]
             now: Any = successor[slot]
             remaining = before[1:] if slot == footprint.takes else before
@@ -230,14 +236,7 @@ class InterleavingSearch:
                 queues[slot].clear()
                 remaining = ()
             self.record_sends(run, queues, slot, now[len(remaining) :], number)
-        touched = frozenset(
-            (
-                *footprint.reads,
-                *footprint.appends,
-                *(() if footprint.takes is None else (footprint.takes,)),
-            )
-        )
-        run.events.append(Event(index, touched, taken))
+        run.events.append(RunEvent(index, frozenset(touched), taken))
 
     def record_removal(self, run: RecordedRun, message: int, event: int) -> None:
         """Record that `event` removed `message` from its channel."""
@@ -249,7 +248,7 @@ class InterleavingSearch:
         run: RecordedRun,
         queues: dict[Slot, list[int]],
         slot: Slot,
-        messages: Any,
+        messages: Iterable[Message],
         event: int | None,
     ) -> None:
         """Record that `event` appended `messages` to a channel."""
@@ -264,22 +263,22 @@ class InterleavingSearch:
         if run.steps in self.seen:
             return
         self.seen.add(run.steps)
-        solver, n = new_solver(timeout=QUERY_TIMEOUT, context=self.context), len(run.events)
-        included, position = (
-            [z3.Bool(f"in{e}", self.context) for e in range(n)],
-            [z3.Int(f"at{e}", self.context) for e in range(n)],
-        )
+        solver = new_solver(timeout=QUERY_TIMEOUT, context=self.context)
+        n = len(run.events)
+        included = [z3.Bool(f"in{e}", self.context) for e in range(n)]
+        position = [z3.Int(f"at{e}", self.context) for e in range(n)]
+        reorderings = Reorderings(run, solver, included, position)
         if n > 1:
             solver.add(z3.Distinct(*position))
         solver.add(*(z3.And(variable >= 0, variable < n) for variable in position))
         for e, f in self.happens_before(run):
             solver.add(z3.Implies(included[f], z3.And(included[e], position[e] < position[f])))
         for message, other in self.same_channel_pairs(run):
-            solver.add(*self.fifo_constraints(run, message, other, included, position))
-        alternatives = [*self.goal_formulas(run, included, position)]
+            solver.add(*self.fifo_constraints(reorderings, message, other))
+        alternatives = [*self.goal_formulas(reorderings)]
         if alternatives:
             solver.add(z3.Or(*alternatives))
-            self.runs.append((run, solver, included, position))
+            self.runs.append(reorderings)
 
     def happens_before(self, run: RecordedRun) -> Iterator[tuple[int, int]]:
         """Yield the event pairs whose order is fixed: send and receive, and dependent moves."""
@@ -294,9 +293,8 @@ class InterleavingSearch:
                 and (sender := run.sent[event.consumed].sent_by) is not None
             ):
                 yield sender, f
-            for before in dependencies.get(
-                dict(self.model.steps[event.step].arguments).get("move", ""), ()
-            ):
+            move = dict(self.model.steps[event.step].arguments).get("move", "")
+            for before in dependencies.get(move, ()):
                 if before in moves:
                     yield moves[before], f
 
@@ -308,20 +306,17 @@ class InterleavingSearch:
             )
 
     def fifo_constraints(
-        self,
-        run: RecordedRun,
-        earlier: SentMessage,
-        later: SentMessage,
-        included: list[z3.BoolRef],
-        position: list[z3.ArithRef],
+        self, reorderings: Reorderings, earlier: SentMessage, later: SentMessage
     ) -> Iterator[z3.BoolRef]:
         """Yield constraints that two messages leave their channel in the order they are sent."""
+        _, _, included, position = reorderings
         if (
             earlier.removed_by is None
             or later.removed_by is None
             or earlier.removed_by == later.removed_by
         ):
             return
+        # No reordering can swap initial messages, or those that one event sends.
         is_fixed = earlier.sent_by is None or earlier.sent_by == later.sent_by
         first = (
             z3.BoolVal(is_fixed, self.context)
@@ -333,13 +328,12 @@ class InterleavingSearch:
         if is_fixed:  # the later message cannot be removed without the earlier one
             yield z3.Implies(included[later.removed_by], included[earlier.removed_by])
 
-    def goal_formulas(
-        self, run: RecordedRun, included: list[z3.BoolRef], position: list[z3.ArithRef]
-    ) -> Iterator[z3.BoolRef]:
+    def goal_formulas(self, reorderings: Reorderings) -> Iterator[z3.BoolRef]:
         """Yield a formula for each alternative by which a reordering can meet the goal."""
+        run, _, included, position = reorderings
         goal = self.goal
         if isinstance(goal, SameTimestamp):
-            yield from self.same_timestamp_formulas(run, goal, included, position)
+            yield from self.same_timestamp_formulas(reorderings, goal)
             return
         channels = {self.world.channel[channel]: channel for channel in goal.channels(self.world)}
         for e, event in enumerate(run.events):
@@ -369,11 +363,11 @@ class InterleavingSearch:
                         )
                     yield z3.And(included[e], sent, in_flight)
 
-    def consumed_kind(self, run: RecordedRun, event: Event) -> str | None:
+    def consumed_kind(self, run: RecordedRun, event: RunEvent) -> str | None:
         """Return the kind of message that the event consumed, if any."""
         return None if event.consumed is None else kind(run.sent[event.consumed].message)
 
-    def can_break_link(self, goal: InFlight, event: Event, channel: tuple[str, str]) -> bool:
+    def can_break_link(self, goal: InFlight, event: RunEvent, channel: tuple[str, str]) -> bool:
         """Return whether the event can take down the goal's link.
 
         This over-approximates, because the link that a migration leaves depends on the order.
@@ -388,17 +382,14 @@ class InterleavingSearch:
         return all(dict(step.arguments).get("broker") in ends for ends in links)
 
     def same_timestamp_formulas(
-        self,
-        run: RecordedRun,
-        goal: SameTimestamp,
-        included: list[z3.BoolRef],
-        position: list[z3.ArithRef],
+        self, reorderings: Reorderings, goal: SameTimestamp
     ) -> Iterator[z3.BoolRef]:
         """Yield formulas under which two related messages reach one broker.
 
         The last one admits any reordering, since that may produce messages that this run lacks.
         """
-        arrivals: dict[tuple[str, int], list[tuple[str, int]]] = {}
+        run, _, included, position = reorderings
+        arrivals: dict[tuple[str, int], list[tuple[str, int]]] = {}  # (broker, t): (kind, event)
         for e, event in enumerate(run.events):
             step = self.model.steps[event.step]
             to = dict(step.arguments).get("to", "")
@@ -427,15 +418,16 @@ class InterleavingSearch:
 
     # ---- solving ---------------------------------------------------------------------------------
 
-    def minimal_order(
-        self, solver: z3.Solver, included: list[z3.BoolRef], position: list[z3.ArithRef]
-    ) -> list[int] | None:
+    def minimal_order(self, reorderings: Reorderings) -> list[int] | None:
         """Return an ordering with the fewest events, or None if Z3 finds none in time."""
+        _, solver, included, position = reorderings
         if solver.check() != z3.sat:
             return None
         best = solver.model()
         while True:
-            size = sum(z3.is_true(best.eval(literal, True)) for literal in included)
+            size = sum(
+                z3.is_true(best.eval(literal, model_completion=True)) for literal in included
+            )
             solver.push()
             solver.add(z3.PbLe([(literal, 1) for literal in included], size - 1))
             better = size > 0 and solver.check() == z3.sat
@@ -444,18 +436,16 @@ class InterleavingSearch:
             solver.pop()
             if not better:
                 break
-        chosen = [e for e, literal in enumerate(included) if z3.is_true(best.eval(literal, True))]
-        return sorted(chosen, key=lambda e: best.eval(position[e], True).as_long())
+        chosen = [
+            e
+            for e, literal in enumerate(included)
+            if z3.is_true(best.eval(literal, model_completion=True))
+        ]
+        return sorted(chosen, key=lambda e: best.eval(position[e], model_completion=True).as_long())
 
-    def block_prefix(
-        self,
-        run: RecordedRun,
-        solver: z3.Solver,
-        included: list[z3.BoolRef],
-        position: list[z3.ArithRef],
-        order: list[int],
-    ) -> None:
+    def block_prefix(self, reorderings: Reorderings, order: list[int]) -> None:
         """Block every ordering that starts with `order`, up to swaps of independent events."""
+        run, solver, included, position = reorderings
         differs: list[z3.BoolRef] = [z3.Not(included[e]) for e in order]
         for i, e in enumerate(order):
             differs += [

@@ -18,7 +18,9 @@ from roamcheck.model.interface import Model
 from .conditions import parse_condition, steps_until_reached, with_monitor
 from .interleavings import InterleavingSearch
 
-REACHABLE, UNREACHABLE, NOT_FOUND = "arises", "cannot arise", "not found"
+REACHABLE = "arises"
+UNREACHABLE = "cannot arise"
+NOT_FOUND = "not found"
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,47 +58,42 @@ def reach(
     """Search for an execution that meets the condition `text`.
 
     Tries Z3-guided reordering first, then explores up to `max_states` states exhaustively. Raises
-    ConditionError or KeyboardInterrupt.
+    ReachConditionError or KeyboardInterrupt.
     """
     world = config.world()
-    goal, model = parse_condition(text, world), config.model()
+    goal = parse_condition(text, world)
+    model = config.model()
     result = InterleavingSearch(world, model, goal, seed).search(solutions, stop=stop)
-    counts = result.solutions, result.replayed
+
+    def answer(verdict: str, method: str, trace: Trace | None = None) -> ReachResult:
+        return ReachResult(
+            config=config,
+            text=text,
+            verdict=verdict,
+            method=method,
+            trace=trace,
+            solutions=result.solutions,
+            replayed=result.replayed,
+        )
+
     if result.steps is not None:
         length = steps_until_reached(world, model, goal, result.steps)
         assert length == len(result.steps), "the last step must meet the goal"
         trace = witness_trace(config, model, result.steps, "z3", seed)
-        return ReachResult(
-            config, text, REACHABLE, "found by Z3-guided search and replayed", trace, *counts
-        )
+        return answer(REACHABLE, "found by Z3-guided search and replayed", trace)
     explored = auto.explore(
         with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe
     )
     if explored.interrupted:
         raise KeyboardInterrupt
-    verdict, states = explored.verdicts["reach"], explored.counts.states
+    verdict = explored.verdicts["reach"]
+    states = explored.counts.states
     if isinstance(verdict, Violated):
         trace = witness_trace(config, model, verdict.counterexample.steps, "tabled", seed)
-        return ReachResult(
-            config,
-            text,
-            REACHABLE,
-            "found by exhaustive search after Z3 found no ordering",
-            trace,
-            *counts,
-        )
+        return answer(REACHABLE, "found by exhaustive search after Z3 found no ordering", trace)
     if isinstance(verdict, Holds):
-        return ReachResult(
-            config, text, UNREACHABLE, f"all {states:,} states were explored", None, *counts
-        )
-    return ReachResult(
-        config,
-        text,
-        NOT_FOUND,
-        f"within {result.solutions:,} orderings and {states:,} states",
-        None,
-        *counts,
-    )
+        return answer(UNREACHABLE, f"all {states:,} states were explored")
+    return answer(NOT_FOUND, f"within {result.solutions:,} orderings and {states:,} states")
 
 
 def witness_trace(

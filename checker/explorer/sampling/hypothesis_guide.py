@@ -9,7 +9,7 @@ steps. Smaller draws select earlier steps of the model: protocol steps before en
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache, partial
 from pathlib import Path
@@ -17,8 +17,8 @@ from typing import TypeVar
 
 from hypothesis import HealthCheck, Phase, Verbosity, given, seed, settings, target
 from hypothesis import strategies as st
+from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 
-from .database import SearchDatabase
 from .random_walks import weight_groups
 from .sampler import Choices, Run, Sampler, peak_measures
 
@@ -28,6 +28,37 @@ DRAW_OFFSET = 1_700_000_000_000
 PHASES = (Phase.reuse, Phase.generate, Phase.target, Phase.shrink)
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
 T = TypeVar("T")
+# Part of the stored format: the digest under which release 0.1.0 saved its examples.
+STORED_DIGEST = bytes.fromhex(
+    "fb6c4630b9ae20a515e480f91af0d9696f3807357b1f663f"
+    "f01c35992d01ff95ccebb96c76260abe972751ba32a11c65"
+)
+
+
+def stored_key(key: bytes) -> bytes:
+    """Replace the digest in a Hypothesis key, keeping a suffix such as `.secondary`."""
+    return STORED_DIGEST + key[len(STORED_DIGEST) :]
+
+
+class SearchDatabase(ExampleDatabase):
+    """The examples of `search --database`, under keys that do not depend on roamcheck's source.
+
+    Hypothesis starts each key with a digest of the test function's source, so any edit of that
+    function would hide the examples that users have stored.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__()
+        self.files = DirectoryBasedExampleDatabase(folder)
+
+    def fetch(self, key: bytes) -> Iterable[bytes]:
+        return self.files.fetch(stored_key(key))
+
+    def save(self, key: bytes, value: bytes) -> None:
+        self.files.save(stored_key(key), value)
+
+    def delete(self, key: bytes, value: bytes) -> None:
+        self.files.delete(stored_key(key), value)
 
 
 class ViolationFound(Exception):
@@ -75,9 +106,11 @@ def guided(
     are stored under `database` and tried first next time. Each round has its own subfolder, because
     a later round would delete them as examples that no longer fail.
     """
-    previous_runs, round_number = -1, 0
-    while previous_runs < sampler.run_count:
-        previous_runs, round_number = sampler.run_count, round_number + 1
+    previous_runs = -1
+    round_number = 0
+    while previous_runs < sampler.run_count:  # until a round samples nothing
+        previous_runs = sampler.run_count
+        round_number += 1
         round_database = (
             None if database is None else SearchDatabase(database / f"round-{round_number}")
         )
@@ -185,7 +218,8 @@ def generate_examples(
 
 def draw_weighted_index(draw: st.DrawFn, weights: Sequence[int]) -> int:
     """Draw an index in proportion to its weight. Shrinks to the first non-zero weight."""
-    index, remainder = 0, draw_item(draw, range(sum(weights)))
+    index = 0
+    remainder = draw_item(draw, range(sum(weights)))
     while remainder >= weights[index]:
         remainder -= weights[index]
         index += 1

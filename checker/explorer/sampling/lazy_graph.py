@@ -1,4 +1,4 @@
-"""A state graph that is expanded on demand, using the tables of `engines/memo_tables.py`.
+"""A state graph that is expanded on demand, using the tables of the memoized engine.
 
 Each state's successors are computed once. Counterexamples found on this graph are replayed with
 `fire` before they are reported.
@@ -28,7 +28,8 @@ class HandlerRaised(Exception):
 
     def __init__(self, step: int, cause: Exception) -> None:
         super().__init__(step, cause)
-        self.step, self.cause = step, cause
+        self.step = step
+        self.cause = cause
 
     def __str__(self) -> str:
         return str(self.cause)
@@ -65,7 +66,8 @@ class LazyGraph(StateSpace[StateNode]):
     def initial(self, index: int = 0) -> StateNode:
         """Return the node of an initial state, clearing the cache first if it is full."""
         if len(self.nodes) > MAX_CACHED_STATES:
-            self.nodes, self.fairness_classes = {}, {}
+            self.nodes = {}
+            self.fairness_classes = {}
         return self.node_of(self.model.initial_states[index])
 
     def node_of(self, state: State) -> StateNode:
@@ -108,6 +110,7 @@ class LazyGraph(StateSpace[StateNode]):
         return super().pruned(node) if node.successors is None else node.pruned
 
     def is_step(self, node: StateNode, step: int, target: StateNode) -> bool:
+        """Return whether a transition counts: one that needs an effect must change the state."""
         return not self.model.steps[step].needs_effect or target.row != node.row
 
     def enabled(self, node: StateNode) -> list[int]:

@@ -1,5 +1,7 @@
-"""Runtime monitor: check one execution of any length, state by state, by the rules of
-`traces/violations.py`.
+"""Runtime monitor: check one execution of any length, state by state.
+
+It applies the rules of `traces/violations.py` without keeping the execution. All that it remembers
+of the past is, for each `leads_to`, one state whose premise still awaits the goal.
 """
 
 from __future__ import annotations
@@ -36,21 +38,24 @@ class Monitor:
     """Collects each property's first finding. Call `observe` for every state, then `finish`."""
 
     def __init__(self, graph: LazyGraph) -> None:
-        self.graph, self.length = graph, -1
+        self.graph = graph
+        self.length = -1  # steps so far; observing the initial state makes it 0
         self.findings: dict[str, Finding] = {}
         self.evaluated: set[str] = set()
-        # For each instance of a `leads_to`, a state whose premise still awaits the goal.
+        # Each (premise, goal) pair of a `leads_to`, as a property of its own.
         self.instances = [
             replace(prop, predicates=prop.predicates[i : i + 2])
             for prop in graph.model.properties
             if prop.kind is PropertyKind.LEADS_TO
             for i in range(0, len(prop.predicates), 2)
         ]
+        # By instance: a state whose premise still awaits the goal.
         self.waiting: dict[int, StateNode] = {}
 
     def observe(self, node: StateNode, is_busy: bool = False) -> None:
         """Check the next state. `is_busy`: the caller knows that it is not quiescent."""
-        graph, self.length = self.graph, self.length + 1
+        graph = self.graph
+        self.length += 1
         for prop in graph.model.properties:
             applies = prop.kind in INVARIANTS or (prop.kind in QUIESCENT_KINDS and not is_busy)
             if applies and prop.name not in self.findings and graph.is_checked(prop, node):
@@ -59,12 +64,13 @@ class Monitor:
                     self.record_violation(prop, [node])
         for index, prop in enumerate(self.instances):
             since = self.waiting.pop(index, node)
-            if has_unmet_premise(graph, prop, [since, node], 1):
+            if has_unmet_premise(graph, prop, [since, node], loop=1):
                 self.waiting[index] = since
 
     def finish(self, last: StateNode) -> set[str]:
         """Check liveness in the last observed state; return the properties that stay undecided."""
-        graph, properties = self.graph, self.graph.model.properties
+        graph = self.graph
+        properties = graph.model.properties
         if all(prop.kind in INVARIANTS for prop in properties):
             return set()
         cycle = () if graph.is_terminal(last) else final_cycle(graph, last)
@@ -94,7 +100,8 @@ class Monitor:
 
     def clear_cache(self) -> None:
         """Continue on an empty graph, so that memory does not grow with the execution."""
-        old, self.graph = self.graph, LazyGraph(self.graph.model)
+        old = self.graph
+        self.graph = LazyGraph(old.model)
         self.waiting = {i: self.graph.node_of(old.state(node)) for i, node in self.waiting.items()}
 
 

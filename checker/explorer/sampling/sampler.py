@@ -39,7 +39,9 @@ class Run:
     def __init__(
         self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
     ) -> None:
-        self.graph, self.property_indices, self.initial = graph, property_indices, initial
+        self.graph = graph
+        self.property_indices = property_indices
+        self.initial = initial
         self.steps: list[int] = []
         self.nodes = [graph.initial(initial)]
         # By property index: the violation in the last state, and the cycle start for a lasso.
@@ -75,7 +77,7 @@ class Run:
         """Append a step, and evaluate the properties in the new state."""
         model = self.graph.model
         if model.declares_quiescence and not self.graph.fairness.is_internal[step]:
-            self._first_visit.clear()
+            self._first_visit.clear()  # a scenario's cycle cannot contain a move
         self.steps.append(step)
         self.nodes.append(target)
         self._check_last_state()
@@ -95,10 +97,10 @@ class Run:
         return Counterexample(self.initial, (*self.steps, *last), loop, violation)
 
     def _check_last_state(self) -> None:
+        """Record what the last state violates, alone or by closing a cycle."""
         node = self.nodes[-1]
-        for property_index, violation in self.graph.violations(
-            node, self.nodes[-2] if self.steps else None
-        ).items():
+        predecessor = self.nodes[-2] if self.steps else None
+        for property_index, violation in self.graph.violations(node, predecessor).items():
             if property_index in self.property_indices:
                 self.violations[property_index] = violation, None
         if not self._liveness or not node.is_budget_spent or self.violations:
@@ -107,6 +109,7 @@ class Run:
         loop = first_visit if first_visit < len(self.steps) else None
         for index, prop in self._liveness:
             if loop is not None or prop.kind is PropertyKind.LEADS_TO:
+                # Try the longest cycle through this state, and the shortest.
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
                     if not isinstance(violations, str):
@@ -163,14 +166,13 @@ class Sampler:
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
     ) -> None:
-        self.model, self.graph = model, LazyGraph(model, measures)
+        self.model = model
+        self.graph = LazyGraph(model, measures)
         self.measures = measures
-        self.examples, self.max_steps, self.seconds, self.observe = (
-            examples,
-            max_steps,
-            seconds,
-            observe,
-        )
+        self.examples = examples
+        self.max_steps = max_steps
+        self.seconds = seconds
+        self.observe = observe
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.pending = set(self.names)  # the properties without a trace so far
         # With reachability goals alone, the whole budget goes into looking for exceptions.
@@ -211,17 +213,17 @@ class Sampler:
         if self.observe is not None and monotonic() >= self._next_report:
             self.observe(
                 SamplingProgress(
-                    self.run_count,
-                    self.examples,
-                    self.steps,
-                    len(self.graph.nodes),
-                    len(self.counterexamples),
-                    self.elapsed,
+                    examples=self.run_count,
+                    max_examples=self.examples,
+                    steps=self.steps,
+                    states=len(self.graph.nodes),
+                    traces=len(self.counterexamples),
+                    seconds=self.elapsed,
                 )
             )
             self._next_report = monotonic() + PROGRESS_INTERVAL
         run = self._guarded(Run, self.graph, property_indices, initial)
-        while choices := self._guarded(run.choices) if len(run.steps) < self.max_steps else []:
+        while len(run.steps) < self.max_steps and (choices := self._guarded(run.choices)):
             self._guarded(run.take, *choices[choose(choices)])
         return run
 
@@ -236,7 +238,8 @@ class Sampler:
     def record(self, run: Run) -> None:
         """Store the run's counterexamples if they are new or shorter than the stored ones."""
         for property_index in run.violations:
-            name, path = self.names[property_index], run.counterexample(property_index)
+            name = self.names[property_index]
+            path = run.counterexample(property_index)
             previous = self.counterexamples.get(name)
             if previous is None or path.length < previous.counterexample.length:
                 self.counterexamples[name] = SampledCounterexample(

@@ -65,6 +65,7 @@ def search_model(
     start_time: float,
     model: Model,
 ) -> Result:
+    """Sample one build of the system's model, and shrink the counterexamples."""
     sampler = Sampler(
         model,
         measures=builder.measures(),
@@ -80,7 +81,8 @@ def search_model(
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
     )
     options = options if sampler.measures else replace(options, targets=False)
-    seconds, verdicts = sampler.elapsed, {}
+    seconds = sampler.elapsed  # without shrinking
+    verdicts = {}
     for index, name in sampler.names.items():
         if name in sampler.counterexamples:
             verdicts[name] = Violated(

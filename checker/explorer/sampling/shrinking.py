@@ -63,8 +63,10 @@ class _Shrinker:
     def __init__(
         self, graph: LazyGraph, property_index: int, counterexample: Counterexample, bfs_budget: int
     ) -> None:
-        self.graph, self.property_index = graph, property_index
-        self.step_budget, self.bfs_budget = STEP_BUDGET, bfs_budget
+        self.graph = graph
+        self.property_index = property_index
+        self.step_budget = STEP_BUDGET
+        self.bfs_budget = bfs_budget
         best = self.execute(
             counterexample.initial, counterexample.steps, len(counterexample.steps), settle=False
         )
@@ -119,9 +121,11 @@ class _Shrinker:
 
     def edit_randomly(self) -> None:
         """Leave a local minimum by seeded random edits that do not make the run longer."""
-        random, self.step_budget = Random(0), RANDOM_EDIT_BUDGET
+        random = Random(0)
+        self.step_budget = RANDOM_EDIT_BUDGET
         while self.best.steps:
-            steps, self.step_budget = [*self.best.steps], self.step_budget - 1
+            steps = [*self.best.steps]
+            self.step_budget -= 1  # `execute` ends the loop when this runs out
             position = random.randrange(len(steps))
             match random.randrange(3):
                 case 0:  # reorder
@@ -139,7 +143,8 @@ class _Shrinker:
                     steps.insert(position, other)
                     del steps[random.randrange(len(steps))]
             self.best = (
-                self.execute(self.best.initial, steps, len(self.best.steps), True) or self.best
+                self.execute(self.best.initial, steps, len(self.best.steps), settle=True)
+                or self.best
             )
 
     def delete_chunk(self) -> bool:
@@ -185,7 +190,9 @@ class _Shrinker:
         )
 
     def _shortcut_from(self, position: int) -> bool:
-        start, limit = self.best.nodes[position], len(self.best.steps) - position - 1
+        """Try replacing the steps from `position` on by the shortest path to a violation."""
+        start = self.best.nodes[position]
+        limit = len(self.best.steps) - position - 1
         parents: dict[StateNode, tuple[StateNode, int] | None] = {start: None}
         layer = [start]
         for _ in range(limit):
@@ -206,6 +213,7 @@ class _Shrinker:
         return False
 
     def _violates(self, node: StateNode, before: StateNode) -> bool:
+        """Return whether `node`, a successor of `before`, violates the property or raises."""
         try:
             if self.property_index == EXCEPTION:
                 self.graph.successors(node)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from roamcheck.checker.traces.changes import Change, diff_queue, display_value
+from roamcheck.checker.traces.changes import SlotChange, diff_queue, display_value
 from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.pubsub.budget import ScenarioBudget
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
@@ -14,10 +14,10 @@ from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker, History, Publisher, Subscriber
 
 
-def diff_states(model: Model, before: State, after: State) -> tuple[Change, ...]:
+def diff_states(model: Model, before: State, after: State) -> tuple[SlotChange, ...]:
     """Return the differences between two states, slot by slot."""
     return tuple(
-        Change(spec.name, description)
+        SlotChange(spec.name, description)
         for spec, old, new in zip(model.layout.slots, before, after, strict=True)
         if old != new
         for description in diff_slot(old, new)

@@ -11,7 +11,7 @@ from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
-from roamcheck.checker.traces.changes import Change
+from roamcheck.checker.traces.changes import SlotChange
 from roamcheck.checker.traces.export import itf_value
 from roamcheck.checker.traces.fates import (
     DELIVERED,
@@ -57,7 +57,7 @@ class PubSubPresenter(Presenter):
     def headline(self, step: TraceStep) -> str:
         return headline(step)
 
-    def changes(self, step: TraceStep) -> tuple[Change, ...]:
+    def changes(self, step: TraceStep) -> tuple[SlotChange, ...]:
         return diff_states(step.model, step.before, step.after)
 
     def slot_lines(self, value: Value) -> Iterator[str]:

@@ -28,10 +28,10 @@ from roamcheck.checker.explorer.enumeration.space import (
     NONE,
     PUBLISHER_MOVE,
     VOLATILE,
-    Bounds,
     BoundsError,
     Candidate,
-    Size,
+    EnumerationBounds,
+    ScenarioSize,
     is_feasible,
     to_scenario,
 )
@@ -62,7 +62,7 @@ def test_number_of_forest_topologies_matches_brute_force(components: int) -> Non
     graphs = []
     for parents in brute_force.forests(4, components):
         graph = brute_force.as_graph(
-            Candidate(Size(4, components, 0, 0, 0, 0, 0), parents, (), (), (), (), ())
+            Candidate(ScenarioSize(4, components, 0, 0, 0, 0, 0), parents, (), (), (), (), ())
         )
         if not any(
             nx.is_isomorphic(graph, other, **brute_force.LABEL_MATCHERS) for other in graphs
@@ -73,32 +73,36 @@ def test_number_of_forest_topologies_matches_brute_force(components: int) -> Non
 
 ALL_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
 BOUNDS = [
-    Bounds((Size(1),), ALL_KINDS),
-    Bounds((Size(2), Size(2, 2)), ALL_KINDS),
-    Bounds((Size(3),), ALL_KINDS),
-    Bounds((Size(2, subscribers=2),), (CLIENT_MOVE, LINK_DOWN)),
-    Bounds((Size(2, filters=2),), (CLIENT_MOVE, DURABLE)),
-    Bounds((Size(2, publishers=2, events=2, moves=1),), (CLIENT_MOVE,)),
-    Bounds((Size(3, components=2, moves=1),), (MERGE, VOLATILE)),
-    Bounds((Size(2, publishers=2, events=2, moves=1),), (PUBLISHER_MOVE,)),
-    Bounds((Size(3, events=0, publishers=0, moves=2),), (LINK_DOWN, MERGE)),
+    EnumerationBounds((ScenarioSize(1),), ALL_KINDS),
+    EnumerationBounds((ScenarioSize(2), ScenarioSize(2, 2)), ALL_KINDS),
+    EnumerationBounds((ScenarioSize(3),), ALL_KINDS),
+    EnumerationBounds((ScenarioSize(2, subscribers=2),), (CLIENT_MOVE, LINK_DOWN)),
+    EnumerationBounds((ScenarioSize(2, filters=2),), (CLIENT_MOVE, DURABLE)),
+    EnumerationBounds((ScenarioSize(2, publishers=2, events=2, moves=1),), (CLIENT_MOVE,)),
+    EnumerationBounds((ScenarioSize(3, components=2, moves=1),), (MERGE, VOLATILE)),
+    EnumerationBounds((ScenarioSize(2, publishers=2, events=2, moves=1),), (PUBLISHER_MOVE,)),
+    EnumerationBounds((ScenarioSize(3, events=0, publishers=0, moves=2),), (LINK_DOWN, MERGE)),
 ]
 LARGE_BOUNDS = [
-    Bounds((Size(3, moves=2),), (PUBLISHER_MOVE, MIGRATE), ordered=False),
-    Bounds((Size(2, moves=2),), (CLIENT_MOVE, MIGRATE, MERGE, VOLATILE)),
-    Bounds((Size(3, moves=2),), (MIGRATE,)),
-    Bounds((Size(2, moves=2),), ALL_KINDS),
-    Bounds((Size(3, moves=2),), (MIGRATE, LINK_DOWN), ordered=False),
-    Bounds((Size(4),), ALL_KINDS),
-    Bounds((Size(3, moves=2),), (MIGRATE, MERGE, LINK_DOWN)),
-    Bounds((Size(3, subscribers=2),), ALL_KINDS),
-    Bounds((Size(4, moves=2, events=0, publishers=0),), (MIGRATE, LINK_DOWN, MERGE), ordered=False),
-    Bounds((Size(5, events=0, publishers=0, moves=1),), ALL_KINDS),
+    EnumerationBounds((ScenarioSize(3, moves=2),), (PUBLISHER_MOVE, MIGRATE), ordered=False),
+    EnumerationBounds((ScenarioSize(2, moves=2),), (CLIENT_MOVE, MIGRATE, MERGE, VOLATILE)),
+    EnumerationBounds((ScenarioSize(3, moves=2),), (MIGRATE,)),
+    EnumerationBounds((ScenarioSize(2, moves=2),), ALL_KINDS),
+    EnumerationBounds((ScenarioSize(3, moves=2),), (MIGRATE, LINK_DOWN), ordered=False),
+    EnumerationBounds((ScenarioSize(4),), ALL_KINDS),
+    EnumerationBounds((ScenarioSize(3, moves=2),), (MIGRATE, MERGE, LINK_DOWN)),
+    EnumerationBounds((ScenarioSize(3, subscribers=2),), ALL_KINDS),
+    EnumerationBounds(
+        (ScenarioSize(4, moves=2, events=0, publishers=0),),
+        (MIGRATE, LINK_DOWN, MERGE),
+        ordered=False,
+    ),
+    EnumerationBounds((ScenarioSize(5, events=0, publishers=0, moves=1),), ALL_KINDS),
 ]
 
 
 @pytest.mark.parametrize("bounds", BOUNDS, ids=str)
-def test_isomorphic_scenarios_are_enumerated_once(bounds: Bounds) -> None:
+def test_isomorphic_scenarios_are_enumerated_once(bounds: EnumerationBounds) -> None:
     """No two scenarios are isomorphic, and their number matches two independent counts."""
     buckets: dict[int, list[nx.DiGraph]] = {}
     for c in enumerate_scenarios(bounds):
@@ -119,12 +123,14 @@ def test_isomorphic_scenarios_are_enumerated_once(bounds: Bounds) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("bounds", LARGE_BOUNDS, ids=str)
-def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(bounds: Bounds) -> None:
+def test_isomorphic_scenarios_are_enumerated_once_for_large_bounds(
+    bounds: EnumerationBounds,
+) -> None:
     test_isomorphic_scenarios_are_enumerated_once(bounds)
 
 
 def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() -> None:
-    bounds = Bounds((Size(4, 2, moves=2),), ALL_KINDS)
+    bounds = EnumerationBounds((ScenarioSize(4, 2, moves=2),), ALL_KINDS)
     for c in islice(enumerate_scenarios(bounds), 0, 2000, 100):
         result = check(load(to_scenario(c), world="ideal"))
         assert not [warning for warning in result.warnings if "never fires" in warning], c
@@ -133,19 +139,19 @@ def test_every_environment_action_of_an_enumerated_scenario_fires_in_some_run() 
 @pytest.mark.parametrize(
     "bounds",
     [
-        Bounds((Size(2, moves=2),), ALL_KINDS, ordered=False),
-        Bounds((Size(3, 2),), ALL_KINDS),
-        Bounds((Size(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
-        Bounds((Size(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False),
-        Bounds(
-            (Size(3, moves=3, events=0, publishers=0),),
+        EnumerationBounds((ScenarioSize(2, moves=2),), ALL_KINDS, ordered=False),
+        EnumerationBounds((ScenarioSize(3, 2),), ALL_KINDS),
+        EnumerationBounds((ScenarioSize(2, moves=2),), (PUBLISHER_MOVE, VOLATILE, MIGRATE)),
+        EnumerationBounds((ScenarioSize(3, moves=2),), (LINK_DOWN, MIGRATE, MERGE), ordered=False),
+        EnumerationBounds(
+            (ScenarioSize(3, moves=3, events=0, publishers=0),),
             (LINK_DOWN, MERGE, MIGRATE, VOLATILE),
             ordered=False,
         ),
     ],
     ids=str,
 )
-def test_scenario_feasibility_check_matches_full_exploration(bounds: Bounds) -> None:
+def test_scenario_feasibility_check_matches_full_exploration(bounds: EnumerationBounds) -> None:
     """A candidate is feasible exactly if the model reaches a state where all moves have fired."""
     outcomes = []
     for c in islice(brute_force.labelled(bounds.sizes[0], bounds), 0, 60_000, 199):
@@ -166,7 +172,9 @@ def test_scenario_feasibility_check_matches_full_exploration(bounds: Bounds) -> 
 
 
 def test_enumerated_scenarios_round_trip_through_toml() -> None:
-    for c in islice(enumerate_scenarios(Bounds((Size(3, moves=2, filters=2),))), 0, 1000, 50):
+    for c in islice(
+        enumerate_scenarios(EnumerationBounds((ScenarioSize(3, moves=2, filters=2),))), 0, 1000, 50
+    ):
         scenario = to_scenario(c)
         assert parse_scenario(to_toml(scenario), where="here") == scenario
 
@@ -237,23 +245,27 @@ PHRASE_ORACLES: dict[str, Any] = {
 }
 
 
-THREE_BROKERS = Bounds((Size(3, moves=2),), (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE))
+THREE_BROKERS = EnumerationBounds(
+    (ScenarioSize(3, moves=2),), (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE)
+)
 
 
 @pytest.fixture(scope="module")
 def migrations() -> list[Candidate]:
-    return [*enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (MIGRATE,)))]
+    return [*enumerate_scenarios(EnumerationBounds(THREE_BROKERS.sizes, (MIGRATE,)))]
 
 
 @pytest.fixture(scope="module")
 def samples(migrations: list[Candidate]) -> list[Candidate]:
     """Return a few candidates per kind of move, including the rare merges after a partition."""
     merges = enumerate_scenarios(
-        Bounds(THREE_BROKERS.sizes, (LINK_DOWN, MERGE)),
+        EnumerationBounds(THREE_BROKERS.sizes, (LINK_DOWN, MERGE)),
         (parse_constraint("a merge after a partition"),),
     )
     others = islice(
-        enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (CLIENT_MOVE, LINK_DOWN, DURABLE))),
+        enumerate_scenarios(
+            EnumerationBounds(THREE_BROKERS.sizes, (CLIENT_MOVE, LINK_DOWN, DURABLE))
+        ),
         0,
         2000,
         10,
@@ -302,7 +314,11 @@ def test_where_filter_keeps_exactly_the_matching_scenarios(migrations: list[Cand
     phrase = "two migrations concurrent"
     expected = [c for c in migrations if PHRASE_ORACLES[phrase](c)]
     assert (
-        [*enumerate_scenarios(Bounds(THREE_BROKERS.sizes, (MIGRATE,)), (parse_constraint(phrase),))]
+        [
+            *enumerate_scenarios(
+                EnumerationBounds(THREE_BROKERS.sizes, (MIGRATE,)), (parse_constraint(phrase),)
+            )
+        ]
         == expected
         != []
     )
@@ -318,23 +334,29 @@ def test_malformed_where_expression_is_rejected(phrase: str) -> None:
 
 def test_contradictory_constraints_yield_no_scenarios() -> None:
     both = (parse_constraint("no move"), parse_constraint("a migration"))
-    assert not [*enumerate_scenarios(Bounds((Size(3),)), both)]
-    assert estimate(Bounds((Size(3),)), both) == 0
+    assert not [*enumerate_scenarios(EnumerationBounds((ScenarioSize(3),)), both)]
+    assert estimate(EnumerationBounds((ScenarioSize(3),)), both) == 0
 
 
 def test_scenario_count_estimate_stops_at_limit() -> None:
     """Oversized bounds must be rejected quickly, however many overlays they allow."""
-    bounds = Bounds((Size(4),))
+    bounds = EnumerationBounds((ScenarioSize(4),))
     assert 0 < estimate(bounds, limit=1) < estimate(bounds)
 
 
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: Bounds((Size(2, components=3),)), "cannot form 3 components"),
-        (lambda: Bounds((Size(2, publishers=2),)), "each publisher needs an event"),
-        (lambda: Bounds((Size(2, filters=4),)), "--filters must be at most .*, got 4"),
-        (lambda: Bounds((Size(2),), rooted=False), "depend on the leader"),
+        (lambda: EnumerationBounds((ScenarioSize(2, components=3),)), "cannot form 3 components"),
+        (
+            lambda: EnumerationBounds((ScenarioSize(2, publishers=2),)),
+            "each publisher needs an event",
+        ),
+        (
+            lambda: EnumerationBounds((ScenarioSize(2, filters=4),)),
+            "--filters must be at most .*, got 4",
+        ),
+        (lambda: EnumerationBounds((ScenarioSize(2),), rooted=False), "depend on the leader"),
     ],
 )
 def test_scenario_enumeration_rejects_inconsistent_bounds(make: Any, message: str) -> None:

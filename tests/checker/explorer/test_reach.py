@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck.checker.explorer.reach.conditions import (
     REACHED,
-    ConditionError,
+    ReachConditionError,
     advance_monitor,
     parse_condition,
     steps_until_reached,
@@ -129,6 +129,6 @@ def test_state_limit_gives_not_found_instead_of_unreachable() -> None:
     ],
 )
 def test_invalid_reachability_condition_is_rejected_in_one_line(text: str, message: str) -> None:
-    with pytest.raises(ConditionError, match=message) as error:
+    with pytest.raises(ReachConditionError, match=message) as error:
         parse_condition(text, load_config("child-above-parent").world())
     assert "\n" not in str(error.value)

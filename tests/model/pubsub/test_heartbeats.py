@@ -13,7 +13,12 @@ import pytest
 
 from roamcheck import Result, check, load
 from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
-from roamcheck.checker.explorer.enumeration.space import HEARTBEAT_KINDS, Bounds, Size, to_scenario
+from roamcheck.checker.explorer.enumeration.space import (
+    HEARTBEAT_KINDS,
+    EnumerationBounds,
+    ScenarioSize,
+    to_scenario,
+)
 from roamcheck.checker.proofs.induction import InductionResult
 from roamcheck.checker.proofs.next_hops import (
     CASES,
@@ -298,7 +303,9 @@ def test_scenario_enumeration_covers_all_radio_connectivity_graphs() -> None:
     """Expect every labelled tree (Cayley's formula) with every set of additional links."""
     for brokers in (2, 3, 4):
         others = brokers * (brokers - 1) // 2 - (brokers - 1)
-        bounds = Bounds((Size(brokers, 1, 0, 0, 0, 0, 0),), HEARTBEAT_KINDS, heartbeats=True)
+        bounds = EnumerationBounds(
+            (ScenarioSize(brokers, 1, 0, 0, 0, 0, 0),), HEARTBEAT_KINDS, heartbeats=True
+        )
         candidates = {*enumerate_scenarios(bounds)}
         assert len(candidates) == brokers ** (brokers - 2) * 2**others
         for candidate in candidates:

@@ -21,8 +21,8 @@ from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.explorer.enumeration.space import (
     CLIENT_MOVE,
     MIGRATE,
-    Bounds,
-    Size,
+    EnumerationBounds,
+    ScenarioSize,
     to_scenario,
 )
 from roamcheck.checker.pubsub.config import make_config
@@ -128,31 +128,71 @@ def test_simple_routing_has_no_violation_in_scenarios_without_mobility() -> None
 CLIENTS, BROKERS, BOTH = (CLIENT_MOVE,), (MIGRATE,), (CLIENT_MOVE, MIGRATE)
 # One mutant per algorithm, with the protocol, readings and bounds that expose it.
 MUTANT_CASES = {
-    "rp16-1-l11-only-to-sender": ("simple-routing", "printed", Bounds((Size(2, moves=0),))),
-    "rp16-2-l13-only-to-sender": ("modular-2016", "printed", Bounds((Size(2),), CLIENTS)),
-    "rp16-3-l33-never": ("modular-2016", "printed", Bounds((Size(3),), BROKERS)),
-    "tr19-1-l13-only-to-sender": ("modular", "printed", Bounds((Size(2),), CLIENTS)),
-    "tr19-2-l36-off-by-one": ("modular", "printed", Bounds((Size(2),), CLIENTS)),
-    "tr19-3-l4-never": ("modular", "printed", Bounds((Size(3),), BROKERS)),
+    "rp16-1-l11-only-to-sender": (
+        "simple-routing",
+        "printed",
+        EnumerationBounds((ScenarioSize(2, moves=0),)),
+    ),
+    "rp16-2-l13-only-to-sender": (
+        "modular-2016",
+        "printed",
+        EnumerationBounds((ScenarioSize(2),), CLIENTS),
+    ),
+    "rp16-3-l33-never": ("modular-2016", "printed", EnumerationBounds((ScenarioSize(3),), BROKERS)),
+    "tr19-1-l13-only-to-sender": (
+        "modular",
+        "printed",
+        EnumerationBounds((ScenarioSize(2),), CLIENTS),
+    ),
+    "tr19-2-l36-off-by-one": ("modular", "printed", EnumerationBounds((ScenarioSize(2),), CLIENTS)),
+    "tr19-3-l4-never": ("modular", "printed", EnumerationBounds((ScenarioSize(3),), BROKERS)),
     "tr19-4-l13-always": (
         "mft-pubsub",
         "amended",
-        Bounds((Size(3, moves=2),), BOTH, ordered=False),
+        EnumerationBounds((ScenarioSize(3, moves=2),), BOTH, ordered=False),
     ),
-    "tr19-5-l5-always": ("mft-pubsub", "printed", Bounds((Size(3),), BROKERS)),
-    "tr19-6-l16-never": ("mft-pubsub", "amended", Bounds((Size(3, moves=2),), BOTH, ordered=False)),
-    "tr19-7-l48-never": ("mft-pubsub", "amended", Bounds((Size(3, moves=2),), BOTH, ordered=False)),
+    "tr19-5-l5-always": ("mft-pubsub", "printed", EnumerationBounds((ScenarioSize(3),), BROKERS)),
+    "tr19-6-l16-never": (
+        "mft-pubsub",
+        "amended",
+        EnumerationBounds((ScenarioSize(3, moves=2),), BOTH, ordered=False),
+    ),
+    "tr19-7-l48-never": (
+        "mft-pubsub",
+        "amended",
+        EnumerationBounds((ScenarioSize(3, moves=2),), BOTH, ordered=False),
+    ),
     "mftr-1-l4-no-answer": (
         "mft-pubsub-r",
         "printed",
-        Bounds((Size(3, moves=2),), BOTH, ordered=False),
+        EnumerationBounds((ScenarioSize(3, moves=2),), BOTH, ordered=False),
     ),
-    "mftr-2-l32-lost": ("mft-pubsub-r", "printed", Bounds((Size(3),), BROKERS)),
-    "mftr-3-l35-not-turned": ("mft-pubsub-r", "printed", Bounds((Size(2),), CLIENTS)),
-    "mftr-4-l86-not-turned": ("mft-pubsub-r", "printed", Bounds((Size(3),), BROKERS)),
-    "clients-attach-not-counted": ("mft-pubsub", "printed", Bounds((Size(2),), CLIENTS)),
-    "returns-on-return-not-queued": ("modular", "printed", Bounds((Size(2),), CLIENTS)),
-    "single-on-pub-not-queued": ("phoenix", "first-broker", Bounds((Size(2),), CLIENTS)),
+    "mftr-2-l32-lost": ("mft-pubsub-r", "printed", EnumerationBounds((ScenarioSize(3),), BROKERS)),
+    "mftr-3-l35-not-turned": (
+        "mft-pubsub-r",
+        "printed",
+        EnumerationBounds((ScenarioSize(2),), CLIENTS),
+    ),
+    "mftr-4-l86-not-turned": (
+        "mft-pubsub-r",
+        "printed",
+        EnumerationBounds((ScenarioSize(3),), BROKERS),
+    ),
+    "clients-attach-not-counted": (
+        "mft-pubsub",
+        "printed",
+        EnumerationBounds((ScenarioSize(2),), CLIENTS),
+    ),
+    "returns-on-return-not-queued": (
+        "modular",
+        "printed",
+        EnumerationBounds((ScenarioSize(2),), CLIENTS),
+    ),
+    "single-on-pub-not-queued": (
+        "phoenix",
+        "first-broker",
+        EnumerationBounds((ScenarioSize(2),), CLIENTS),
+    ),
 }
 
 
@@ -179,7 +219,7 @@ def test_enumeration_kills_a_mutant_of_each_algorithm(mutant: str) -> None:
 
 def test_equally_frequent_violation_causes_are_ranked_by_pseudocode_line() -> None:
     scenario, summary = (
-        to_scenario(next(enumerate_scenarios(Bounds((Size(2),), CLIENTS)))),
+        to_scenario(next(enumerate_scenarios(EnumerationBounds((ScenarioSize(2),), CLIENTS)))),
         batch.BatchSummary(),
     )
     for number in (2, 1):
@@ -189,7 +229,7 @@ def test_equally_frequent_violation_causes_are_ranked_by_pseudocode_line() -> No
 
 
 def test_enumeration_summary_counts_scenarios_with_a_never_enabled_move() -> None:
-    feasible = next(enumerate_scenarios(Bounds((Size(3),), BROKERS)))
+    feasible = next(enumerate_scenarios(EnumerationBounds((ScenarioSize(3),), BROKERS)))
     infeasible = replace(feasible, moves=((MIGRATE, 0, 1),))  # the leader, into its own subtree
     summary, options = batch.BatchSummary(), batch.BatchOptions(make_config)
     for result in batch.check_scenarios(map(to_scenario, (feasible, infeasible)), options):

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.logs import validation
+from roamcheck.checker.logs import best_first, validation
 
 pytest_plugins = ["pytester"]
 
@@ -183,3 +183,14 @@ def test_clearing_the_log_validators_state_cache_keeps_step_numbers(
     monkeypatch.setattr(validation, "MAX_CACHED_STATES", 3)
     result = api.validate(folder, "broker-migration-publish")
     assert result.violations["delivered"][0] == len(result.explanation.steps) == 7
+
+
+@pytest.mark.parametrize("stride", [1, 2, 100])
+def test_storing_forced_steps_as_one_visit_keeps_the_execution(
+    logs: Write, monkeypatch: pytest.MonkeyPatch, stride: int
+) -> None:
+    folder = logs()
+    expected = api.validate(folder, "broker-migration-publish").explanation
+    monkeypatch.setattr(best_first, "LONG_LOG_LINES", 0)
+    monkeypatch.setattr(best_first.Frontier, "max_stride", stride)
+    assert api.validate(folder, "broker-migration-publish").explanation == expected

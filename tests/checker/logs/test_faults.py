@@ -76,7 +76,7 @@ def test_random_executions_are_accepted_without_invented_violations(name, params
 @pytest.mark.parametrize(("name", "params"), MODELS)
 def test_corrupted_logs_are_rejected(name, params, tmp_path, monkeypatch):
     system = case(name, **params)
-    monkeypatch.setattr(type(system), "alternatives", lambda _: ())
+    monkeypatch.setattr(type(system.deployment), "alternatives", lambda _: ())
     for seed, key in enumerate(("sends", "changes", "message")):
         logs, *_ = random_logs(system, seed, 20)
         node = max(logs, key=lambda node: len(logs[node]))

@@ -138,7 +138,7 @@ def step_text(step: TraceStep, tag: str) -> Iterator[str]:
             yield INDENT + text
 
 
-def _change_text(step: TraceStep, change: Change) -> str | None:
+def _change_text(step: TraceStep, change: SlotChange) -> str | None:
     """Describe one change of a step, or return None if it is bookkeeping or said elsewhere."""
     slot = change.slot
     description = change.description

@@ -34,7 +34,8 @@ def former_keywords(*hints: str, **renamed: str) -> Callable[[Class], Class]:
     """Let a class accept former names: `renamed` fields, and `hints` that affect only speed."""
 
     def decorate(cls: Class) -> Class:
-        init, former = vars(cls)["__init__"], {"selector", *hints, *renamed}
+        init = vars(cls)["__init__"]
+        former = {"selector", *hints, *renamed}
 
         @wraps(init)
         def translate(self: object, *args: Any, **keywords: Any) -> None:

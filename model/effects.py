@@ -117,7 +117,8 @@ class StepGroup(NamedTuple):
 
 def step_groups(model: Model) -> list[StepGroup]:
     """Partition the model's steps into groups, in order."""
-    groups, first = [], 0
+    groups = []
+    first = 0
     while first < len(model.steps):
         step = model.steps[first]
         action = step.act.action if isinstance(step.act, Branch) else None

@@ -48,7 +48,10 @@ class InvalidMessage(ValueError):
 
     def __init__(self, path: tuple[str, ...], found: str | None, problem: str, hint: str) -> None:
         super().__init__(path, found, problem, hint)
-        self.path, self.found, self.problem, self.hint = path, found, problem, hint
+        self.path = path
+        self.found = found
+        self.problem = problem
+        self.hint = hint
 
     def __str__(self) -> str:
         where = ".".join(self.path) or "message"

@@ -360,7 +360,8 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
         if isinstance(remaining, Disabled):
             return remaining
         after[slot] = remaining
-    head, takes = None, step.footprint.takes
+    head = None
+    takes = step.footprint.takes
     if takes is not None:
         channel = state[takes]
         assert isinstance(channel, tuple)

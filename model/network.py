@@ -154,7 +154,7 @@ def change_of(move: Move) -> Change:
             return Change(tells=[(to, message)])
         case Walk(who, leaves, joins):
             falls, opens = ([(who, v)] if v is not None else [] for v in (leaves, joins))
-            return Change(falls, opens)
+            return Change(falls=falls, opens=opens)
         case Crash(who) | Restart(who):
             return Change(forgets=[who])
     raise AssertionError(move)

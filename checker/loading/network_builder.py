@@ -16,7 +16,7 @@ from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, Symmetr
 from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.verdicts.verdict import Exploration
-from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.execution import DiallingDetected
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -213,14 +213,14 @@ def restricted(model: Model, selected: Sequence[str]) -> Model:
     return replace(model, properties=tuple(kept))
 
 
-def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> Bounds:
+def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> StateConstraints:
     """Return the network's state constraints."""
 
     def has_not_failed(values: tuple[Any, ...]) -> Violation | None:
         node = values[0].node
         return OUTSIDE_CONSTRAINT if isinstance(node, Snapshot) and node.has_failed else None
 
-    bounds = Bounds()
+    bounds = StateConstraints()
     if excluded_failures:
         slots = range(len(compiler.nodes))
         bounds.add(NO_EXCEPTION, [Predicate((slot,), has_not_failed) for slot in slots])

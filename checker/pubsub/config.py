@@ -15,7 +15,7 @@ from roamcheck.model.interface import Model
 from roamcheck.model.pubsub.bounds import has_ring
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.world import World, effective_assumptions
-from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Move, Scenario
+from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Assumptions, Scenario, ScenarioMove
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
@@ -239,7 +239,7 @@ def overlay_only(scenario: Scenario) -> Scenario:
     kept = {move.id: move for move in scenario.moves if move.link or move.broker}
     predecessors = {move.id: move.after for move in scenario.moves}
 
-    def after(move: Move) -> tuple[str, ...]:
+    def after(move: ScenarioMove) -> tuple[str, ...]:
         """Return the kept moves that precede `move`, directly or through removed moves."""
         ancestors = list(move.after)
         for other in ancestors:  # the list grows during the loop
@@ -288,7 +288,7 @@ def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]
     return tuple(dict.fromkeys(name for name in needed if name not in protocol.moves))
 
 
-def _move_kind(move: Move) -> str:
+def _move_kind(move: ScenarioMove) -> str:
     """Return the name under which `Protocol.moves` lists this kind of move."""
     if move.replay is False:
         return "attach-without-replay"

@@ -12,7 +12,7 @@ from roamcheck.nodes.violation import Violation
 OUTSIDE_CONSTRAINT = Violation("beyond the bound")
 
 
-class Bounds:
+class StateConstraints:
     """Collects named state constraints."""
 
     def __init__(self) -> None:

@@ -47,8 +47,13 @@ class NodeAction(BranchingAction):
         keys: tuple[Hashable, Hashable],
         cache: EffectCache | None,
     ) -> None:
-        self.layout, self.name, self.act, self.footprint = layout, name, act, footprint
-        self.limit, (self.key, self.narrowed_key), self.cache = limit, keys, cache
+        self.layout = layout
+        self.name = name
+        self.act = act
+        self.footprint = footprint
+        self.limit = limit
+        self.key, self.narrowed_key = keys
+        self.cache = cache
         self.known_fairness_keys: dict[Hashable, list[Hashable]] = {}
 
         def outcomes(inputs: tuple[Any, ...]) -> Outcomes:
@@ -58,7 +63,9 @@ class NodeAction(BranchingAction):
         self.outcomes = lru_cache(OUTCOME_CACHE_SIZE)(outcomes) if limit > 1 else outcomes
 
     def run(self, reads: Iterable[Slot], message: object, values: Sequence[Value]) -> Outcomes:
-        names, wrap, slots = self.layout.names, self.layout.wrap_node, {}
+        names = self.layout.names
+        wrap = self.layout.wrap_node
+        slots = {}
         for k, slot in enumerate(reads):
             slots[names[slot]] = wrap(names[slot], values[k])
         return tuple(self.act(slots, message)) or (Disabled(NO_DEFERRAL),)
@@ -68,7 +75,8 @@ class NodeAction(BranchingAction):
 
     def fairness_keys(self, context: StepContext) -> list[Hashable]:
         """Return the `fairness_key` of each outcome."""
-        reads, values = tuple(context), [*context.values()]
+        reads = tuple(context)
+        values = [*context.values()]
         key = input_key(reads, self.footprint.emptiness_only, context.head, values)
         if (keys := self.known_fairness_keys.get(key)) is None:
             keys = [
@@ -80,7 +88,8 @@ class NodeAction(BranchingAction):
         return keys
 
     def apply(self, choice: int, context: StepContext) -> Disabled | None:
-        layout, outcomes = self.layout, self.outcomes_in(context)
+        layout = self.layout
+        outcomes = self.outcomes_in(context)
         if len(outcomes) > self.limit:
             raise BranchLimitExceeded(len(outcomes), self.name)
         outcome = outcomes[choice if choice < len(outcomes) else 0]
@@ -100,7 +109,8 @@ class NodeAction(BranchingAction):
     def effects(
         self, footprint: Footprint, message: SlotItem | None, values: Sequence[Value]
     ) -> Effects:
-        cache, reads = self.cache, footprint.reads
+        cache = self.cache
+        reads = footprint.reads
         if cache is not None:
             owner = self.key if reads == self.footprint.reads else self.narrowed_key
             key = owner, input_key(reads, footprint.emptiness_only, message, values)
@@ -120,7 +130,10 @@ class NodeAction(BranchingAction):
         """Return what an outcome changes, or the exception that its step raises."""
         if outcome.error is not None:
             return outcome.error
-        layout, writes, sends, is_declared = self.layout, [], [], True
+        layout = self.layout
+        writes = []
+        sends = []
+        is_declared = True
         for k, slot in enumerate(footprint.reads):
             new = layout.unwrap_node(outcome.values[layout.names[slot]])
             if new is not values[k] or slot == footprint.takes:

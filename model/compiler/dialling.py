@@ -35,7 +35,8 @@ def enqueue(queue: Value, requests: Iterable[Request]) -> Queue:
     """Append each request, unless it equals the latest pending one that names any of its peers."""
     assert isinstance(queue, tuple)
     for request in requests:
-        peers, pending = set(chain(*payload(request))), map(payload, reversed(queue))
+        peers = set(chain(*payload(request)))
+        pending = map(payload, reversed(queue))
         related = (other for other in pending if not peers.isdisjoint(chain(*other)))
         if next(related, None) != payload(request):
             queue = (*queue, request)

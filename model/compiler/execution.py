@@ -52,7 +52,8 @@ class StepExecution:
         events: Sequence[Event] = (),
         error: Exception | None = None,
     ) -> None:
-        self.layout, self.values = layout, dict(values)
+        self.layout = layout
+        self.values = dict(values)
         self.source = values  # as the step found them
         self.appended = {name: [*items] for name, items in appended.items()} if appended else {}
         self.sync_queue = [*sync_queue]  # undelivered messages on synchronous links

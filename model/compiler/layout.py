@@ -17,6 +17,7 @@ from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.values.identity import serialized_as
 from roamcheck.nodes.values.snapshot import NO_OBJECTS
 
 Channel = tuple[str, str]  # sender, receiver
@@ -30,16 +31,17 @@ GROUND = ("ground",)
 ORIGIN = ("origin",)
 
 
+@serialized_as("Origin")
 @dataclass(frozen=True, slots=True)
-class Origin:
+class RestartOrigin:
     """The index of the initial state to which restarted nodes return."""
 
     index: int
 
 
 def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
-    """Drop the state's `Origin` (the index of its initial state), which trace digests omit."""
-    return state[:-1] if state and isinstance(state[-1], Origin) else state
+    """Drop the state's `RestartOrigin` (the index of its initial state), which trace digests omit."""
+    return state[:-1] if state and isinstance(state[-1], RestartOrigin) else state
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,7 +73,10 @@ class NodeLayout(ABC):
         policy: LinkPolicy,
         monitors: Sequence[str] = (),
     ) -> None:
-        self.nodes, self.names, self.policy, self.monitors = nodes, [*names], policy, monitors
+        self.nodes = nodes
+        self.names = [*names]
+        self.policy = policy
+        self.monitors = monitors
         self.slot = {name: slot for slot, name in enumerate(names)}
         self.channels = [(n[0], n[1]) for n in names if isinstance(n, tuple) and len(n) == 2]
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
@@ -107,7 +112,7 @@ class NodeLayout(ABC):
         return self.objects.pack(message)
 
     @abstractmethod
-    def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
+    def restarted_state(self, name: str, state: Any, origin: RestartOrigin | None = None) -> Any:
         """Return a node's state after a restart."""
 
     def react_deterministically(

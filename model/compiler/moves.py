@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from dataclasses import fields, replace
 from typing import Any
 
-from roamcheck.model.interface import Disabled
+from roamcheck.model.interface import Disabled, Step, StepKind
 from roamcheck.model.network import Crash, Heal, Move, Partition, Restart, Tell, Walk, change_of
+from roamcheck.nodes.errors import HandlerError
 
 from .execution import Outcome, StepExecution
 from .layout import ORIGIN, Accesses, NodeLayout
@@ -84,3 +85,23 @@ def move_label(move: Any) -> tuple[str, Arguments]:
     values = [(field.name, getattr(move, field.name)) for field in fields(move)]
     arguments = tuple((name, stable_str(value)) for name, value in values if value is not None)
     return type(move).__name__.lower(), arguments
+
+
+def action_steps(factory: StepFactory, node: str) -> Iterator[Step]:
+    """Yield the node's "act" steps. Each outcome has its action as the fairness key."""
+    layout = factory.layout
+
+    def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+        actions = layout.actions(slots[node])
+        if not actions:
+            yield Disabled(f"{node} is running and lists an action")
+        for action in actions:
+            try:
+                branches = [*layout.begin_step(slots).call_branching(node, "act", action)]
+            except HandlerError as error:  # the other actions are still possible
+                yield Outcome(slots, {}, action, error=error)
+            else:
+                yield from (after.outcome(action) for after in branches)
+
+    accesses = layout.handler_accesses(node)
+    return factory.make_steps("act", (("node", node),), StepKind.MAY, act, accesses)

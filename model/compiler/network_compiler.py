@@ -29,7 +29,6 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer
 
-from .actions import action_steps
 from .branching import EffectCache
 from .budget import BudgetCost
 from .channels import is_overdue
@@ -38,7 +37,7 @@ from .execution import Outcome, StepExecution
 from .faults.registry import FAULTS
 from .hints import ReductionHints
 from .layout import BUDGET, Accesses, has_tag, without_origin
-from .moves import apply_move, move_accesses, move_label, move_outcomes
+from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
 from .steps import (
     DISTINCT_MESSAGES,
@@ -68,11 +67,17 @@ class NetworkCompiler(NetworkLayout):
         has_dialling: bool = False,
         objects: ObjectLayer = NO_OBJECTS,
     ) -> None:
-        self.branch_limits, self.objects = branch_limits, objects
+        self.branch_limits = branch_limits
+        self.objects = objects
         super().__init__(net, has_dialling, RESETS in branch_limits)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
         self.effect_cache: EffectCache = {}
-        self.factory = StepFactory(self, branch_limits, self.keeps_delivered, self.effect_cache)
+        self.factory = StepFactory(
+            self,
+            branch_limits,
+            keeps_delivered=self.keeps_delivered,
+            effect_cache=self.effect_cache,
+        )
 
     @cached_property
     def keeps_delivered(self) -> bool:
@@ -147,13 +152,15 @@ class NetworkCompiler(NetworkLayout):
         The step reads the whole queue: whether a new request is dropped depends on what is pending,
         so serving does not commute with appending as it does on a channel.
         """
-        requests, idle = ("wish", node, ""), Disabled(f"{node} has a pending Open or Close")
+        requests = ("wish", node, "")
+        idle = Disabled(f"{node} has a pending Open or Close")
 
         def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
             if not slots[requests]:
                 yield idle
                 return
-            execution, queue = self.begin_step(slots), slots[requests]
+            execution = self.begin_step(slots)
+            queue = slots[requests]
             down = [peer for peer in parts_of(queue[0])[1] if not execution.can_reach(node, peer)]
             change, execution.values[requests] = serve(node, queue, slots[node].links, down)
             is_urgent = is_overdue(queue[0]) and not change.failed_opens
@@ -216,10 +223,17 @@ class NetworkCompiler(NetworkLayout):
                         action, arguments, kind, act, accesses, cost=cost
                     )
                 else:
-                    input_slot, accesses = self.move_input_slot(move), self.all_accesses()
+                    input_slot = self.move_input_slot(move)
+                    accesses = self.all_accesses()
                     effect = partial(self.change_or_guard, move)
                     yield from self.factory.change_steps(
-                        action, arguments, kind, input_slot, effect, cost, max_accesses=accesses
+                        action,
+                        arguments,
+                        kind,
+                        input_slot=input_slot,
+                        effect=effect,
+                        cost=cost,
+                        max_accesses=accesses,
                     )
 
     def change_or_guard(self, move: Callable[[Any], object], argument: object) -> Change | str:
@@ -251,12 +265,22 @@ class NetworkCompiler(NetworkLayout):
 
     def model(self, name: str = "network") -> Model:
         """Return the transition system, without properties."""
-        initial_states, steps = distinct(self.initial_states()), tuple(self.steps())
+        initial_states = distinct(self.initial_states())
+        steps = tuple(self.steps())
         layout = Layout(self.slot_specs())
         hints = ReductionHints(
-            self.factory.dynamic_footprints, commute=self.commute, seems_idle=self.seems_idle
+            dynamic_footprints=self.factory.dynamic_footprints,
+            commute=self.commute,
+            seems_idle=self.seems_idle,
         )
-        return Model(name, layout, initial_states, steps, (), hints=hints)
+        return Model(
+            name=name,
+            layout=layout,
+            initial_states=initial_states,
+            steps=steps,
+            properties=(),
+            hints=hints,
+        )
 
     def only_adds_steps(self, key: str) -> bool:
         """Return whether raising this branch limit leaves all states and effects as they are."""
@@ -265,7 +289,12 @@ class NetworkCompiler(NetworkLayout):
     def with_more_steps(self, model: Model, branch_limits: BranchLimits) -> Model:
         """Return this compiler's `model` after limits have grown for which `only_adds_steps`."""
         self.branch_limits = branch_limits
-        self.factory = StepFactory(self, branch_limits, self.keeps_delivered, self.effect_cache)
+        self.factory = StepFactory(
+            self,
+            branch_limits,
+            keeps_delivered=self.keeps_delivered,
+            effect_cache=self.effect_cache,
+        )
         hints = replace(model.hints, dynamic_footprints=self.factory.dynamic_footprints)
         return replace(model, steps=tuple(self.steps()), hints=hints)
 
@@ -280,7 +309,8 @@ class NetworkCompiler(NetworkLayout):
 
         Stored traces number them, so those that differ only in their origin come last.
         """
-        seen, repeats = set(), []
+        seen = set()
+        repeats = []
         for state in self.started_states():
             key = identity(without_origin(state))
             if key in seen:

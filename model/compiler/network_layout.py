@@ -48,7 +48,7 @@ from .layout import (
     Channel,
     LinkPolicy,
     NodeLayout,
-    Origin,
+    RestartOrigin,
     SlotName,
     has_tag,
     nonempty_guard,
@@ -73,12 +73,14 @@ class NetworkLayout(NodeLayout):
     branch_limits: Mapping[str, int] = MappingProxyType({})
 
     def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
-        self.net, self.initial_nodes = net, validate_network(net)
+        self.net = net
+        self.initial_nodes = validate_network(net)
         self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
         self.moves, self.predecessors = flatten_moves(net.moves)
         self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
         self.may = list(net.may)
-        nodes, moves = dict(self.initial_nodes[0]), net.all_moves()
+        nodes = dict(self.initial_nodes[0])
+        moves = net.all_moves()
         for move in moves:
             for name in nodes_of_move(move):
                 require_node(name, nodes, f"the move {move}")
@@ -178,7 +180,13 @@ class NetworkLayout(NodeLayout):
         net = self.net
         moves = tuple(range(len(self.moves)))
         early = 0 if isinstance(net.early, DefaultBudget) else net.early  # digests include types
-        budget = NetworkBudget(moves, net.at_most, net.losses, net.duplicates, early)
+        budget = NetworkBudget(
+            moves=moves,
+            at_most=net.at_most,
+            losses=net.losses,
+            duplicates=net.duplicates,
+            early=early,
+        )
         shared: dict[SlotName, Any] = dict.fromkeys(self.names, ()) | self.fault_slots
         shared |= {name: False for name in self.names if has_tag(name, "fallen")}
         shared |= {
@@ -186,11 +194,11 @@ class NetworkLayout(NodeLayout):
             for name, value in ((BUDGET, budget), (GROUND, net.ground))
             if name in shared
         }
-        origins: dict[object, Origin] = {}
+        origins: dict[object, RestartOrigin] = {}
         for index, nodes in enumerate(self.initial_nodes):
             if self.origin_nodes:
                 key = tuple(self.restart_key(nodes[name]) for name in self.origin_nodes)
-                shared[ORIGIN] = origins.setdefault(key, Origin(index))
+                shared[ORIGIN] = origins.setdefault(key, RestartOrigin(index))
             yield shared | {name: NodeState(node, self.links[name]) for name, node in nodes.items()}
 
     # ---- handlers and moves ----------------------------------------------------------------------
@@ -222,10 +230,8 @@ class NetworkLayout(NodeLayout):
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Return `NodeState.react` for this network, memoized by the identity of its inputs."""
         self.events_seen.add((node_name, event))
-        state, has_dialling = (
-            state.with_clocks() if state.clocks else state,
-            self.policy.has_dialling,
-        )
+        state = state.with_clocks() if state.clocks else state
+        has_dialling = self.policy.has_dialling
         key = node_name, event, has_dialling, connection, identity(state), encode_tuple(arguments)
         if (outcomes := self.reactions.get(key)) is not None:
             return outcomes
@@ -276,7 +282,7 @@ class NetworkLayout(NodeLayout):
             where = f"{type(state.node).__name__}.actions()"
             raise handler_error(where, state.node.actions, (), error) from error
 
-    def restarted_state(self, name: str, state: Any, origin: Origin | None = None) -> Any:
+    def restarted_state(self, name: str, state: Any, origin: RestartOrigin | None = None) -> Any:
         """Return the result of the node's `restart`, or its value in initial state `origin`."""
         if method_of(state.node, "restart") is None:
             return replace(state, node=self.initial_nodes[origin.index if origin else 0][name])
@@ -323,7 +329,8 @@ class NetworkLayout(NodeLayout):
 
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
         """Call a function move, and return its validated change or why it is disabled."""
-        name, guard = getattr(move, "__name__", "happens"), MutationGuard(None, (move, argument))
+        name = getattr(move, "__name__", "happens")
+        guard = MutationGuard(None, (move, argument))
         change = call_order_free(name, move, argument, change_key)
         guard.verify(name)
         if not isinstance(change, Change | str):
@@ -423,7 +430,8 @@ def change_key(change: object) -> str:
     if not isinstance(change, Change):
         return "disabled"
     parts = attributes(change)
-    ground, tells = parts.pop("ground"), FIFO.normalize(parts.pop("tells"), False)
+    ground = parts.pop("ground")
+    tells = FIFO.normalize(parts.pop("tells"), False)
     return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
 
 

@@ -26,7 +26,8 @@ class NodeProjection:
     by_class: dict[type, Projection] = field(default_factory=dict, compare=False)
 
     def __call__(self, state: NodeState) -> Hashable:
-        kind, of_net = node_class(state.node), self.reads.net_attributes
+        kind = node_class(state.node)
+        of_net = self.reads.net_attributes
         if kind not in self.by_class:
             self.by_class[kind] = self.key_function(state.node)
         key = self.by_class[kind](state.node)
@@ -49,7 +50,9 @@ class PropertyReads:
     def __init__(
         self, compiler: NetworkCompiler, func: Callable[..., Any], parameters: Collection[str]
     ) -> None:
-        self.compiler, self.func, self.parameters = compiler, func, parameters
+        self.compiler = compiler
+        self.func = func
+        self.parameters = parameters
         # `net` contains the other arguments, so then all of them are analyzed together.
         groups = {"net": parameters} if "net" in parameters else {p: [p] for p in parameters}
         self.by_parameter = {
@@ -74,7 +77,8 @@ class PropertyReads:
     def net_projections(
         self, projection: NodeProjection, named: Collection[Slot]
     ) -> dict[Slot, Projection | None] | None:
-        compiler, used = self.compiler, projection.reads.net_attributes
+        compiler = self.compiler
+        used = projection.reads.net_attributes
         if used - {"nodes", "links", "down", "under_way"}:
             return None
         nodes = range(len(compiler.nodes)) if used - {"under_way"} else named
@@ -97,7 +101,9 @@ class DistinctNodes:
     """
 
     def __init__(self, values: Any, node_count: int) -> None:
-        self.values, self.copies, seen = values, dict[Slot, NodeState](), set[int]()
+        self.values = values
+        self.copies = dict[Slot, NodeState]()
+        seen = set[int]()
         for slot in range(node_count):
             node = values[slot].node
             if id(node) in seen and is_record(node):

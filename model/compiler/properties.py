@@ -237,7 +237,8 @@ def make_predicate(
 
     A `property_kind` of None marks a state constraint.
     """
-    func, is_goal = reads.func, property_kind is PropertyKind.REACHABILITY
+    func = reads.func
+    is_goal = property_kind is PropertyKind.REACHABILITY
     bindings = {name: chosen.get(name, name) for name in reads.parameters}
     call = compiler.objects.adapt_property(func, partial(call_property, func, property_kind))
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}

@@ -78,8 +78,10 @@ class StepFactory:
         keeps_delivered: bool = False,
         effect_cache: EffectCache | None = None,
     ) -> None:
-        self.layout, self.policy = layout, layout.policy
-        self.branch_limits, self.keeps_delivered = branch_limits, keeps_delivered
+        self.layout = layout
+        self.policy = layout.policy
+        self.branch_limits = branch_limits
+        self.keeps_delivered = keeps_delivered
         self.dynamic_footprints: dict[StepKey, tuple[Slot, DynamicFootprint]] = {}
         self.actions: list[Action] = []
         self.effect_cache = effect_cache
@@ -106,7 +108,8 @@ class StepFactory:
         processes, and `cost` charges a budget. A step raises BranchLimitExceeded if there are more
         outcomes than steps. `BranchingAction` and `Footprint` explain the last two parameters.
         """
-        limit, footprint = self.branch_limits.get(action, 1), self.footprint(accesses, takes)
+        limit = self.branch_limits.get(action, 1)
+        footprint = self.footprint(accesses, takes)
         if emptiness_only:
             footprint = replace(footprint, emptiness_only=emptiness_only)
         self.labels[action, arguments] += 1
@@ -130,8 +133,8 @@ class StepFactory:
                 action,
                 (*arguments, ("way", str(choice + 1))) if choice else arguments,
                 kind,
-                Branch(branching, choice),
-                footprint,
+                act=Branch(branching, choice),
+                footprint=footprint,
                 cost=None if cost is None else (self.layout.slot[BUDGET], cost),
                 serves=source,
                 fairness_class=partial(fairness_class, choice),
@@ -151,7 +154,9 @@ class StepFactory:
             {self.layout.slot[name] for name in accesses[1] if name in self.layout.slot}
         )
         return Footprint(
-            None if takes is None else self.layout.slot[takes], tuple(reads), tuple(appends)
+            takes=None if takes is None else self.layout.slot[takes],
+            reads=tuple(reads),
+            appends=tuple(appends),
         )
 
     def with_dynamic_footprint(
@@ -203,9 +208,13 @@ class StepFactory:
         accesses = reads, [*appends, ("in doubt", *channel)]
         ends = (("from", u), ("to", v))
         if takes_head:
-            yield from self.make_steps(action, ends, kind, act, accesses, channel, channel, cost)
+            yield from self.make_steps(
+                action, ends, kind, act, accesses=accesses, takes=channel, serves=channel, cost=cost
+            )
         else:
-            yield from self.steps_per_message(channel, action, kind, act, accesses, channel, cost)
+            yield from self.steps_per_message(
+                channel, action, kind, act, accesses=accesses, serves=channel, cost=cost
+            )
 
     def arrive(self, slots: SlotValues, channel: Channel, item: Any) -> Arrival | Disabled:
         """Return how an item of a channel arrives, or why it cannot."""
@@ -222,7 +231,8 @@ class StepFactory:
         self, execution: StepExecution, channel: Channel, arrival: Arrival, fairness_key: Any = None
     ) -> Sequence[Outcome | Disabled]:
         """Return the outcomes of a delivery. A partition or crashed receiver drops the message."""
-        (u, v), (message, connection, is_blocked, is_urgent) = channel, arrival
+        u, v = channel
+        message, connection, is_blocked, is_urgent = arrival
         branches: Iterable[StepExecution] = [execution]
         if execution.values[v].up and not is_blocked:
             execution.notify_arrival(u, v, message)
@@ -234,7 +244,8 @@ class StepFactory:
 
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
         """Yield the steps that lose a message; with `loss_told`, its sender gets it back."""
-        (u, v), is_reported = channel, self.policy.reports_losses
+        u, v = channel
+        is_reported = self.policy.reports_losses
         link_is_down = Disabled(f"the link between {u} and {v} is up")
         is_empty = Disabled(nonempty_guard(channel))
 
@@ -270,7 +281,8 @@ class StepFactory:
                 yield from report_loss(slots, message, {}, {channel: [Removal(message)]})
 
         reads, appends = self.layout.handler_accesses(u) if is_reported else ([], [])
-        accesses, ends = ([("fallen", u, v), *reads], appends), (("from", u), ("to", v))
+        accesses = ([("fallen", u, v), *reads], appends)
+        ends = (("from", u), ("to", v))
         if self.policy.is_fifo:
             accesses = [channel, *accesses[0]], appends
             yield from self.make_steps(
@@ -278,7 +290,13 @@ class StepFactory:
             )
         else:
             yield from self.steps_per_message(
-                channel, "lose", StepKind.LOSS, lose_from_unordered, accesses, None, cost
+                channel,
+                "lose",
+                StepKind.LOSS,
+                lose_from_unordered,
+                accesses=accesses,
+                serves=None,
+                cost=cost,
             )
 
     def steps_per_message(
@@ -333,7 +351,14 @@ class StepFactory:
             arguments = ends if number else ends[:2]
             picked = partial(act_on_message, number)
             steps = self.make_steps(
-                action, arguments, kind, picked, accesses, None, serves, cost, shared_key
+                action,
+                arguments,
+                kind,
+                picked,
+                accesses=accesses,
+                serves=serves,
+                cost=cost,
+                narrowed_key=shared_key,
             )
             yield from self.with_dynamic_footprint(
                 steps, channel, partial(dynamic_footprint, number)
@@ -350,14 +375,22 @@ class StepFactory:
             execution.call(u, "returned", v, head)
             yield from (after.outcome() for after in execution.deliver_synchronous())
 
-        ends, queue = (("from", v), ("to", u)), ("back", u, v)
+        ends = (("from", v), ("to", u))
+        queue = ("back", u, v)
         yield from self.make_steps(
-            "return", ends, StepKind.PROTOCOL, act, self.layout.handler_accesses(u), queue, queue
+            "return",
+            ends,
+            StepKind.PROTOCOL,
+            act,
+            accesses=self.layout.handler_accesses(u),
+            takes=queue,
+            serves=queue,
         )
 
     def detect_disconnect(self, channel: Channel, arguments: Arguments) -> Iterator[Step]:
         """Yield the steps in which the channel's sender detects that its link is down."""
-        (u, v), flag = channel, ("fallen", *channel)
+        u, v = channel
+        flag = ("fallen", *channel)
         disabled = Disabled(f"{u} has an undetected disconnect from {v}")
 
         def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
@@ -443,7 +476,9 @@ class StepFactory:
         flags = [("fallen", *channel) for channel in awaited_ends or ()]
         reads, appends = max_accesses
         reads = [input_slot, *flags, *reads]
-        steps = self.make_steps(action, arguments, kind, act, (reads, appends), None, serves, cost)
+        steps = self.make_steps(
+            action, arguments, kind, act, accesses=(reads, appends), serves=serves, cost=cost
+        )
         yield from self.with_dynamic_footprint(
             steps,
             input_slot,

@@ -45,7 +45,8 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
             for outcome in expire(factory.layout, slots, node, name):
                 yield outcome._replace(is_urgent=not latest)
 
-    accesses, arguments = factory.layout.handler_accesses(node), (("node", node),)
+    accesses = factory.layout.handler_accesses(node)
+    arguments = (("node", node),)
     return factory.make_steps("timeout", arguments, StepKind.PROTOCOL, act, accesses, serves=node)
 
 
@@ -59,8 +60,11 @@ class UntimedTimeouts:
     def __init__(
         self, factory: StepFactory, node: str, on_busy: Callable[[str, str], None], is_early: bool
     ) -> None:
-        self.factory, self.layout, self.node = factory, factory.layout, node
-        self.on_busy, self.is_early = on_busy, is_early
+        self.factory = factory
+        self.layout = factory.layout
+        self.node = node
+        self.on_busy = on_busy
+        self.is_early = is_early
         self.channels: dict[str, list[Channel]] = {  # by peer
             peer: [end for end in ((node, peer), (peer, node)) if end in self.layout.slot]
             for peer in self.layout.nodes
@@ -73,10 +77,18 @@ class UntimedTimeouts:
     def steps(self, cost: Cost | None = None) -> Iterator[Step]:
         action = "timeout too early" if self.is_early else "timeout"
         kind, serves = (StepKind.LOSS, None) if self.is_early else (StepKind.PROTOCOL, self.node)
-        arguments, accesses = (("node", self.node),), self.accesses(*self.channels)
+        arguments = (("node", self.node),)
+        accesses = self.accesses(*self.channels)
         tested = self.footprint(*self.channels).emptiness_only
         steps = self.factory.make_steps(
-            action, arguments, kind, self.act, accesses, None, serves, cost, emptiness_only=tested
+            action,
+            arguments,
+            kind,
+            self.act,
+            accesses=accesses,
+            serves=serves,
+            cost=cost,
+            emptiness_only=tested,
         )
         return self.factory.with_dynamic_footprint(steps, self.node, self.dynamic_footprint)
 
@@ -107,7 +119,8 @@ class UntimedTimeouts:
         return True
 
     def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
-        node, timers = self.node, self.timers(slots[self.node])
+        node = self.node
+        timers = self.timers(slots[self.node])
         ready = [name for name in timers if self.is_busy(slots, name) == self.is_early]
         if outcomes := [each for name in ready for each in expire(self.layout, slots, node, name)]:
             yield from outcomes

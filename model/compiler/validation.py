@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from roamcheck.model.network import CHANGE_LISTS, NETWORK_LISTS, Change, Move, Network
+from roamcheck.model.network import (
+    ALL,
+    CHANGE_LISTS,
+    NETWORK_LISTS,
+    Change,
+    Heal,
+    Move,
+    Network,
+    Partition,
+)
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.lint import class_errors, uncalled_handlers
 from roamcheck.nodes.handlers import METHODS
 from roamcheck.nodes.outcomes import require_hashable
 from roamcheck.nodes.values.snapshot import Snapshot
 
-from .fault_options import fault_option_errors, is_budget
+from .durations import parse_duration
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal"), "transport": ("link", "tcp")}
 BUDGETS = ("at_most", "losses", "duplicates", "early")
@@ -81,7 +90,8 @@ def validate_nodes(nodes: Mapping[str, Any]) -> None:
                 f"{name} is the class {node.__name__} itself: write {node.__name__}(…)"
             )
         for field in fields(node) if is_dataclass(node) else ():
-            value, annotation = getattr(node, field.name), str(field.type)
+            value = getattr(node, field.name)
+            annotation = str(field.type)
             if isinstance(value, str) and annotation.startswith("tuple[") and "|" not in annotation:
                 raise ModelError(
                     f"{name}: {field.name}={value!r} is a string, not a tuple; write ({value!r},)"
@@ -144,7 +154,8 @@ def validate_change(change: Change, move: str, nodes: Collection[str], has_groun
     if change.ground is not None and not has_ground:
         raise ModelError(f"{move} sets the ground, but there is none; pass Network(ground=...)")
     for field in CHANGE_LISTS:
-        where, items = f"{move}: Change({field}=...)", getattr(change, field)
+        where = f"{move}: Change({field}=...)"
+        items = getattr(change, field)
         if not isinstance(items, tuple):
             raise ModelError(f"{where}: expected a list, got {items!r}")
         sizes = {"forgets": (1,), "opens": (2, 3), "follows": (3,)}.get(field, (2,))
@@ -171,3 +182,68 @@ def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
             predecessors.append(len(flat) - 1 if position else None)
             flat.append(move)
     return flat, predecessors
+
+
+def is_budget(value: object) -> bool:
+    return (isinstance(value, int) and not isinstance(value, bool) and value >= 0) or value == ALL
+
+
+def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
+    """Yield an error for each invalid value or combination. May also raise ModelError."""
+    budgets = {"partitions": net.partitions, "disconnects": net.disconnects}
+    if isinstance(net.crashes, Mapping):
+        yield from unknown_nodes("crashes", net.crashes, nodes)
+        budgets |= {f"crashes[{node!r}]": count for node, count in net.crashes.items()}
+    else:
+        budgets["crashes"] = net.crashes
+    for name, value in budgets.items():
+        if not is_budget(value):
+            yield f"{name} must be a non-negative integer or ALL, got {value!r}"
+    if not is_budget(net.capacity) or not net.capacity:
+        yield f"capacity must be a positive integer or ALL, got {net.capacity!r}"
+    if net.latency is not None:
+        parse_duration(net.latency, "latency", is_maximum=True)
+    for move in net.all_moves():
+        if move is Heal:
+            yield "Heal is a class; write Heal()"
+        if isinstance(move, Partition):
+            yield from partition_errors(move, nodes)
+    yield from combination_errors(net)
+
+
+def unknown_nodes(where: object, names: Collection[object], nodes: Collection[str]) -> list[str]:
+    unknown = [name for name in names if not isinstance(name, str) or name not in nodes]
+    return [f"{where}: there is no node {name!r}, only {', '.join(nodes)}" for name in unknown]
+
+
+def partition_errors(move: Partition, nodes: Collection[str]) -> Iterator[str]:
+    yield from unknown_nodes(move, [*move.a, *move.b], nodes)
+    if not move.a or not move.b:
+        yield f"{move}: a group is empty; name at least one node on each side"
+    if shared := [name for name in move.a if name in move.b]:
+        yield f"{move}: the groups overlap in {', '.join(shared)}"
+    if move.one_way not in (True, False):
+        yield f"{move}: a partition has two groups, and one_way must be True or False"
+
+
+def combination_errors(net: Network) -> Iterator[str]:
+    moves = net.all_moves()
+    if net.transport == "tcp":
+        reliable = "a connection delivers each message once and in order; use disconnects"
+        has_functions = not all(isinstance(move, Move) for move in moves)
+        for name, is_used, reason in (
+            ("losses", net.losses, reliable),
+            ("duplicates", net.duplicates, reliable),
+            ('order="any"', net.order == "any", reliable),
+            ('world="ideal"', net.world == "ideal", "each end notices a failure on its own"),
+            ("function moves", has_functions, "use LinkUp, LinkDown, Walk or Partition"),
+            ("at_once", net.at_once, "connections are asynchronous"),
+        ):
+            if is_used:
+                yield f'transport="tcp" cannot be combined with {name}: {reason}'
+    if net.at_once and (net.partitions or any(isinstance(move, Partition) for move in moves)):
+        yield "at_once cannot be combined with partitions: a synchronous link cannot be blocked"
+    if net.latency is not None and net.early:
+        yield "latency cannot be combined with early: durations decide when timers fire"
+    if net.latency is not None and net.duplicates == ALL:
+        yield "latency cannot be combined with duplicates=ALL: give a finite number"

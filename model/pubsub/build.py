@@ -91,9 +91,9 @@ def action_steps(
         move.action,
         move.arguments,
         kind,
-        move.input_slot,
-        move.effect,
-        cost,
+        input_slot=move.input_slot,
+        effect=move.effect,
+        cost=cost,
         serves=GROUND if kind is StepKind.PROTOCOL else None,
         awaited_ends=move.awaited_ends,
         deferred_reason=move.deferred_reason,
@@ -122,7 +122,14 @@ def overlay_only_step(
     serves = ground if kind is StepKind.PROTOCOL else None
     footprint = Footprint(reads=(ground,))
     return Step(
-        move.action, move.arguments, kind, act, footprint, slot_cost, serves, when_quiescent
+        move.action,
+        move.arguments,
+        kind,
+        act=act,
+        footprint=footprint,
+        cost=slot_cost,
+        serves=serves,
+        only_when_quiescent=when_quiescent,
     )
 
 
@@ -132,7 +139,8 @@ def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
     It exists only under the assumption in-flight = doubtful.
     """
     u, z = channel
-    slot, ends = ("in doubt", *channel), (("from", z), ("to", u))
+    slot = ("in doubt", *channel)
+    ends = (("from", z), ("to", u))
     learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
     yield from world.factory.make_steps(
         "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
@@ -155,9 +163,16 @@ def doubt(world: World, channel: Channel) -> Iterator[Step]:
         execution.call(u, "returned", z, head)
         yield from (after.outcome() for after in execution.deliver_synchronous())
 
-    ends, slot = (("from", z), ("to", u)), ("in doubt", *channel)
+    ends = (("from", z), ("to", u))
+    slot = ("in doubt", *channel)
     yield from world.factory.make_steps(
-        "doubt", ends, StepKind.PROTOCOL, act, world.handler_accesses(u), slot, slot
+        "doubt",
+        ends,
+        StepKind.PROTOCOL,
+        act,
+        accesses=world.handler_accesses(u),
+        takes=slot,
+        serves=slot,
     )
 
 
@@ -166,10 +181,12 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
 
     `timeout` needs a loss and an empty link. The `early` variant, `repeat`, is a premature timeout.
     """
-    (u, v), reverse = channel, channel[::-1]
+    u, v = channel
+    reverse = channel[::-1]
 
     def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-        execution, line = StepExecution(world, slots), slots[u].line(v)
+        execution = StepExecution(world, slots)
+        line = slots[u].line(v)
         is_pending = line.unacknowledged if early else line.due
         if not is_pending or (u not in world.broker and not slots[u].linked(v)):
             reason = f"{u} waits for {v} to acknowledge something"
@@ -184,14 +201,15 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
                 execution.call(u, "noted", Due(v, False))
             yield execution.outcome()
 
-    action, ends = "repeat" if early else "timeout", (("from", u), ("to", v))
+    action = "repeat" if early else "timeout"
+    ends = (("from", u), ("to", v))
     kind, cost = (
         (StepKind.LOSS, MoveCost(free_budget="repeats")) if early else (StepKind.PROTOCOL, None)
     )
     reads: list[SlotName] = [u, ("fallen", *channel)] if early else [u, channel, (v, u)]
     serves = None if early else u
     yield from world.factory.make_steps(
-        action, ends, kind, act, (reads, [channel]), None, serves, cost
+        action, ends, kind, act, accesses=(reads, [channel]), serves=serves, cost=cost
     )
 
 
@@ -201,7 +219,8 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     Under radio = detected, a sending broker learns of the loss. On an acknowledged link, the loss
     arms the retransmission timer.
     """
-    (u, v), lossy = channel, world.assume.lossy
+    u, v = channel
+    lossy = world.assume.lossy
     is_reported = world.assume.radio == "detected" and u in world.broker and world.protocol.queues
     is_reported = is_reported and not world.framed
 
@@ -224,9 +243,10 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
         world.handler_accesses(u) if is_reported else ([*channel] if world.framed else [], [])
     )
     accesses = [("fallen", *channel), *reads], [("back", *channel), *appends]
-    ends, cost = (("from", u), ("to", v)), MoveCost(free_budget="losses")
+    ends = (("from", u), ("to", v))
+    cost = MoveCost(free_budget="losses")
     yield from world.factory.make_steps(
-        "lose", ends, StepKind.LOSS, act, accesses, channel, None, cost
+        "lose", ends, StepKind.LOSS, act, accesses=accesses, takes=channel, cost=cost
     )
 
 
@@ -275,23 +295,25 @@ def build(world: World, properties: Collection[str] | None = None) -> Model:
     """Return the transition system with the named properties (default: all that apply)."""
     all_steps = tuple(steps(world))
     return Model(
-        world.scenario.name,
-        Layout(
+        name=world.scenario.name,
+        layout=Layout(
             tuple(
                 SlotSpec(slot_label(world, name), append_function(world, name))
                 for name in world.names
             )
         ),
-        (initial_state(world),),
-        all_steps,
-        tuple(bind_properties(world, tuple(PROPERTIES if properties is None else properties))),
-        partial(is_idle, world),
-        (world.budget,),
-        partial(is_budget_spent, world),
+        initial_states=(initial_state(world),),
+        steps=all_steps,
+        properties=tuple(
+            bind_properties(world, tuple(PROPERTIES if properties is None else properties))
+        ),
+        idle=partial(is_idle, world),
+        budget=(world.budget,),
+        spent=partial(is_budget_spent, world),
         hints=ReductionHints(
-            world.factory.dynamic_footprints,
-            append_bounds(world, all_steps),
-            partial(commute, world),
+            dynamic_footprints=world.factory.dynamic_footprints,
+            append_bounds=append_bounds(world, all_steps),
+            commute=partial(commute, world),
         ),
         unfair_slots=frozenset(world.slot["fallen", *channel] for channel in world.half_open_ends),
         bound=period_bound(world.scenario),

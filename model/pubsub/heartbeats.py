@@ -106,7 +106,8 @@ class HeartbeatOverlay(Overlay):
 
 def initial_ground(scenario: Scenario) -> Overlay:
     """Return the initial broker topology, with heartbeat state (between rounds) if it has any."""
-    tree, rules = initial_overlay(scenario), scenario.overlay
+    tree = initial_overlay(scenario)
+    rules = scenario.overlay
     if rules is None:
         return tree
     leader = {b: tree.path_to_leader(b)[-1] for b, _ in tree.parents}

@@ -31,7 +31,8 @@ def initial_state(world: World) -> State:
         slots[p.name] = kind(PublisherId(p.name), home, home is not None, ())
     attaching = []
     for declared in scenario.subscribers:
-        name, wants = SubscriberId(declared.name), sorted_filters(declared.filters)
+        name = SubscriberId(declared.name)
+        wants = sorted_filters(declared.filters)
         client = LayeredSubscriber if world.layered else Subscriber
         s: Subscriber = client(name, None, False, wants, 0, wants, (), ())
         if declared.at and scenario.settled:

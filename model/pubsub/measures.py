@@ -11,8 +11,7 @@ from roamcheck.spec.messages import BrokerId
 from roamcheck.spec.properties import View
 from roamcheck.spec.state import Broker, Subscriber
 
-from .overlay import Overlay
-from .view import OverlayView
+from .overlay import Overlay, OverlayView
 from .world import World
 
 

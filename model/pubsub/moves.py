@@ -12,7 +12,7 @@ from itertools import combinations, permutations
 
 from roamcheck.model.compiler.layout import GROUND
 from roamcheck.model.network import Change, PermanentReason
-from roamcheck.model.scenario import Move
+from roamcheck.model.scenario import ScenarioMove
 from roamcheck.spec.messages import BrokerId, FilterId
 from roamcheck.spec.pubsub import ANEW, Wish
 
@@ -36,9 +36,11 @@ def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
         yield action, cost, False
 
 
-def listed_action(world: World, move: Move) -> ScenarioAction:
+def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
     """Return the action of a move that the scenario lists."""
-    client, broker, to = (move.subscriber or move.publisher), move.broker, move.to
+    client = move.subscriber or move.publisher
+    broker = move.broker
+    to = move.to
     match move.do:
         case "publish":
             return publish(world, str(move.event))
@@ -61,12 +63,13 @@ def listed_action(world: World, move: Move) -> ScenarioAction:
             return migrate(world, BrokerId(str(broker)), BrokerId(str(to)))
         case "merge":
             return merge(world, BrokerId(str(broker)), BrokerId(str(to)))
-    return crash(world, BrokerId(str(broker)), move.state == "volatile")
+    return crash(world, BrokerId(str(broker)), volatile=move.state == "volatile")
 
 
 def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
     """Yield each unscripted environment action that the `[free]` table allows, with its cost."""
-    budgets, pairs = world.scenario.free, list(permutations(world.broker, 2))
+    budgets = world.scenario.free
+    pairs = list(permutations(world.broker, 2))
     reserved = {move.event for move in world.scenario.moves}
     if budgets.publish:
         for event in world.scenario.events:
@@ -91,10 +94,13 @@ def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
         yield from ((merge(world, b, to), MoveCost(free_budget="merges")) for b, to in pairs)
     brokers = [BrokerId(b) for b in world.scenario.brokers]
     if budgets.crashes:
-        yield from ((crash(world, b, False), MoveCost(free_budget="crashes")) for b in brokers)
+        yield from (
+            (crash(world, b, volatile=False), MoveCost(free_budget="crashes")) for b in brokers
+        )
     if budgets.volatile_crashes:
         yield from (
-            (crash(world, b, True), MoveCost(free_budget="volatile-crashes")) for b in brokers
+            (crash(world, b, volatile=True), MoveCost(free_budget="volatile-crashes"))
+            for b in brokers
         )
 
 
@@ -112,11 +118,11 @@ def publish(world: World, event: str) -> ScenarioAction:
     p = next(declared.publisher for declared in world.scenario.events if declared.name == event)
     change = Change(tells=((p, event),))
     return ScenarioAction(
-        "publish",
-        (("publisher", p), ("event", event)),
-        p,
-        lambda links: change if links else detached_reason(world, p),
-        change,
+        action="publish",
+        arguments=(("publisher", p), ("event", event)),
+        input_slot=p,
+        effect=lambda links: change if links else detached_reason(world, p),
+        max_change=change,
         deferred_reason=PermanentReason(f"{event} has not been published yet"),
     )
 
@@ -129,7 +135,14 @@ def change_filter(world: World, do: str, s: str, f: str) -> ScenarioAction:
     change = Change(tells=((s, Wish(do, FilterId(f))),))
     reason = f"{s} {'does not want' if do == 'subscribe' else 'wants'} {f}"
     arguments = (("subscriber", s), ("filter", f))
-    return ScenarioAction(do, arguments, s, lambda links: change, change, deferred_reason=reason)
+    return ScenarioAction(
+        action=do,
+        arguments=arguments,
+        input_slot=s,
+        effect=lambda links: change,
+        max_change=change,
+        deferred_reason=reason,
+    )
 
 
 def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> ScenarioAction:
@@ -140,25 +153,25 @@ def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> Sce
     wanted = world.rules.readings.replay != "unwanted" if replay is None else replay
     change = Change(opens=((c, b, None if wanted else ANEW),))
     return ScenarioAction(
-        "attach",
-        ((world.client_role(c), c), ("to", b)),
-        c,
-        lambda links: f"{c} is detached" if links else change,
-        change,
-        ((b, c),),
+        action="attach",
+        arguments=((world.client_role(c), c), ("to", b)),
+        input_slot=c,
+        effect=lambda links: f"{c} is detached" if links else change,
+        max_change=change,
+        awaited_ends=((b, c),),
     )
 
 
 def detach(world: World, c: str) -> ScenarioAction:
     """detach(c): the client's link goes down."""
     return ScenarioAction(
-        "detach",
-        ((world.client_role(c), c),),
-        c,
-        lambda links: (
+        action="detach",
+        arguments=((world.client_role(c), c),),
+        input_slot=c,
+        effect=lambda links: (
             Change(falls=tuple((c, b) for b in links)) if links else detached_reason(world, c)
         ),
-        Change(falls=tuple((c, b) for b in world.possible_brokers(c))),
+        max_change=Change(falls=tuple((c, b) for b in world.possible_brokers(c))),
     )
 
 
@@ -178,35 +191,47 @@ def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
         )
 
     max_change = Change(cuts=((u, v),)) if v in world.linkable[u] else None
-    return ScenarioAction("link-down", (("link", f"{u}–{v}"),), GROUND, effect, max_change)
+    return ScenarioAction(
+        action="link-down",
+        arguments=(("link", f"{u}–{v}"),),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+    )
 
 
 def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
     """Return the action in which broker b leaves its parent, if linked, and joins `to`."""
 
     def effect(overlay: Overlay) -> Change | str:
-        old, parent = overlay.follows(b), overlay.parent(b)
+        old = overlay.follows(b)
+        parent = overlay.parent(b)
         if old == to:
             return f"{to} is not the parent of {b} already"
         if to in overlay.branch(b):
             return f"{to} is not in the branch of {b}"
         if world.rules.readings.merges == "wait" and overlay.would_cross(b, to):
             return f"no other merge is still turning next hops where {to} is"
-        opens, detached = (
-            ((b, to, parent),),
-            overlay if old is None else overlay.without_link(b, old),
-        )
+        opens = ((b, to, parent),)
+        detached = overlay if old is None else overlay.without_link(b, old)
         return Change(
-            () if old is None else ((b, old),), opens, ground=detached.after_migration(b, to)
+            falls=() if old is None else ((b, old),),
+            opens=opens,
+            ground=detached.after_migration(b, to),
         )
 
     parents = (
         other for other in possible_parents(world.scenario, b, world.linkable[b]) if other != to
     )
-    max_change = Change(tuple((b, old) for old in parents), ((b, to, None),))
+    max_change = Change(falls=tuple((b, old) for old in parents), opens=((b, to, None),))
     awaited_ends = ends_to_await(world, b, to)
     return ScenarioAction(
-        "migrate", (("broker", b), ("to", to)), GROUND, effect, max_change, awaited_ends
+        action="migrate",
+        arguments=(("broker", b), ("to", to)),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+        awaited_ends=awaited_ends,
     )
 
 
@@ -232,9 +257,15 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
         after = replace(after, turning=(*overlay.turning, *((path,) if len(path) > 1 else ())))
         return Change(opens=((u, v, overlay.parent(u)),), ground=after)
 
-    max_change, awaited_ends = Change(opens=((u, v, None),)), ends_to_await(world, u, v)
+    max_change = Change(opens=((u, v, None),))
+    awaited_ends = ends_to_await(world, u, v)
     return ScenarioAction(
-        "merge", (("broker", u), ("to", v)), GROUND, effect, max_change, awaited_ends
+        action="merge",
+        arguments=(("broker", u), ("to", v)),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+        awaited_ends=awaited_ends,
     )
 
 
@@ -245,19 +276,30 @@ def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
     """
     if world.scenario.overlay is not None:
         return HeartbeatRounds(world).crash(b, volatile)
-    forgets, clients = ((b,) if volatile else ()), world.visitors[b]
+    forgets = (b,) if volatile else ()
+    clients = world.visitors[b]
 
     def effect(overlay: Overlay) -> Change:
-        neighbours, after = overlay.neighbours(b), overlay
+        neighbours = overlay.neighbours(b)
+        after = overlay
         for n in neighbours:
             after = after.without_link(b, n)
         after = after.with_parent(b, None) if volatile else after
         falls = tuple((b, z) for z in (*clients, *neighbours))
-        return Change(falls, ground=after, forgets=forgets)
+        return Change(falls=falls, ground=after, forgets=forgets)
 
-    max_change = Change(tuple((b, z) for z in (*clients, *world.linkable[b])), forgets=forgets)
+    max_change = Change(
+        falls=tuple((b, z) for z in (*clients, *world.linkable[b])), forgets=forgets
+    )
     arguments = (("broker", b), ("state", "volatile" if volatile else "durable"))
-    return ScenarioAction("crash", arguments, GROUND, effect, max_change, ends_to_await(world, b))
+    return ScenarioAction(
+        action="crash",
+        arguments=arguments,
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+        awaited_ends=ends_to_await(world, b),
+    )
 
 
 def turn(world: World, b: BrokerId) -> ScenarioAction:
@@ -279,4 +321,10 @@ def turn(world: World, b: BrokerId) -> ScenarioAction:
         )
 
     max_change = Change(follows=((b, b, None),) * migrates) if may_merge(world.scenario) else None
-    return ScenarioAction("turn", (("broker", b),), GROUND, effect, max_change)
+    return ScenarioAction(
+        action="turn",
+        arguments=(("broker", b),),
+        input_slot=GROUND,
+        effect=effect,
+        max_change=max_change,
+    )

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from roamcheck.model.scenario import Scenario
 from roamcheck.nodes.values.identity import serialized_as
 from roamcheck.spec.messages import BrokerId
+from roamcheck.spec.state import Broker
 
 Link = tuple[BrokerId, BrokerId]  # in name order
 
@@ -144,6 +145,23 @@ class Overlay:
         return replace(
             self.with_parent(b, towards), turning=tuple(path for path in paths if len(path) > 1)
         )
+
+
+@dataclass(frozen=True, slots=True)
+class OverlayView:
+    """Implements `roamcheck.spec.properties.View`."""
+
+    overlay: Overlay
+    brokers: Mapping[BrokerId, Broker]
+
+    def component(self, b: BrokerId) -> tuple[BrokerId, ...]:
+        return self.overlay.component(b)
+
+    def towards(self, b: BrokerId, home: BrokerId) -> BrokerId:
+        return self.overlay.towards(b, home)
+
+    def distance(self, b: BrokerId, home: BrokerId) -> int:
+        return self.overlay.distance(b, home)
 
 
 def initial_overlay(scenario: Scenario) -> Overlay:

@@ -15,8 +15,7 @@ from roamcheck.spec.repaired.arrow import arrow
 from roamcheck.spec.state import Broker, Subscriber
 
 from .heartbeats import HeartbeatOverlay
-from .overlay import Overlay
-from .view import OverlayView
+from .overlay import Overlay, OverlayView
 from .world import World
 
 Values = tuple[Any, ...]
@@ -59,13 +58,13 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
             )
             vacuity_note = "no event was due to an attached subscriber" if premise else None
             yield Property(
-                info.name,
-                PROPERTY_KINDS[info.scope],
-                tuple(predicates(world, info.name)),
-                info.required,
-                info.violation_persists,
-                premise,
-                vacuity_note,
+                name=info.name,
+                kind=PROPERTY_KINDS[info.scope],
+                predicates=tuple(predicates(world, info.name)),
+                required=info.required,
+                violation_persists=info.violation_persists,
+                premise=premise,
+                vacuity_note=vacuity_note,
             )
 
 
@@ -93,7 +92,8 @@ def predicates(world: World, name: str) -> Iterator[Predicate]:
         case "arrow":
             for u, v in world.channel:
                 if u in world.broker and v in world.broker and u < v:
-                    b, c = BrokerId(u), BrokerId(v)
+                    b = BrokerId(u)
+                    c = BrokerId(v)
                     yield Predicate(
                         (
                             world.broker[b],

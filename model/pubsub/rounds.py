@@ -39,7 +39,9 @@ class HeartbeatRounds:
 
     def __init__(self, world: World) -> None:
         assert world.scenario.overlay is not None
-        self.world, self.readings, self.rules = world, world.rules.readings, world.scenario.overlay
+        self.world = world
+        self.readings = world.rules.readings
+        self.rules = world.scenario.overlay
         self.brokers = [BrokerId(b) for b in world.scenario.brokers]
         self.channels = [(u, v) for u in self.brokers for v in world.linkable[u]]
         self.patient = self.readings.next_hop == "patient"
@@ -90,7 +92,8 @@ class HeartbeatRounds:
         """
         if not self.patient or overlay.half:
             return False
-        (u, receiver), beat = channel, dict(overlay.air)[channel][0]
+        u, receiver = channel
+        beat = dict(overlay.air)[channel][0]
         i = overlay.member(receiver)
         if i.hop in (None, u) or i.missed > self.rules.misses:
             return False
@@ -115,7 +118,13 @@ class HeartbeatRounds:
             after = effect(overlay)
             return after if isinstance(after, str) else Change(ground=after)
 
-        return ScenarioAction(action, arguments, GROUND, change, Change())
+        return ScenarioAction(
+            action=action,
+            arguments=arguments,
+            input_slot=GROUND,
+            effect=change,
+            max_change=Change(),
+        )
 
     def next_period(self, overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
         """Begin the next round, ageing all round numbers, or return the unmet condition."""
@@ -180,7 +189,12 @@ class HeartbeatRounds:
             return self.next_hop_change(overlay, overlay.with_member(after), b)
 
         return ScenarioAction(
-            "stand", (("broker", b),), GROUND, effect, self.max_change(b), self.awaited_ends(b)
+            action="stand",
+            arguments=(("broker", b),),
+            input_slot=GROUND,
+            effect=effect,
+            max_change=self.max_change(b),
+            awaited_ends=self.awaited_ends(b),
         )
 
     def hear(self, channel: RadioChannel, late: int | None = None) -> ScenarioAction:
@@ -200,7 +214,8 @@ class HeartbeatRounds:
                 return f"a heartbeat of {u} is in flight to {b}"
             if late is None and self.is_deferred(overlay, channel):
                 return f"{b} has stopped waiting for its next hop"
-            beat, i = beats[0], overlay.member(b)
+            beat = beats[0]
+            i = overlay.member(b)
             after = overlay.without_head(channel)
             if late is not None:
                 index = overlay.late.index((channel, beat))
@@ -212,7 +227,12 @@ class HeartbeatRounds:
             return self.next_hop_change(overlay, after, b)
 
         return ScenarioAction(
-            "hear", arguments, GROUND, effect, self.max_change(b, u), self.awaited_ends(b, u)
+            action="hear",
+            arguments=arguments,
+            input_slot=GROUND,
+            effect=effect,
+            max_change=self.max_change(b, u),
+            awaited_ends=self.awaited_ends(b, u),
         )
 
     # ---- effects on the pub/sub layer ------------------------------------------------------------
@@ -223,7 +243,8 @@ class HeartbeatRounds:
         """Return the link changes that result when b takes another next hop or becomes a leader."""
         if not self.world.broker:
             return Change(ground=after)
-        hop, old = after.member(b).hop, overlay.member(b).hop
+        hop = after.member(b).hop
+        old = overlay.member(b).hop
         after = replace(after, healed=tuple([other for other in overlay.healed if other != b]))
         after = after.with_members(after.members, after.radio)
         dropped = tuple(
@@ -231,10 +252,10 @@ class HeartbeatRounds:
         )
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
         if hop is None or (hop == old and b not in overlay.healed):
-            return Change(falls, parts=parts, ground=after)
+            return Change(falls=falls, parts=parts, ground=after)
         joins = ((b, hop, overlay.parent(b)),)
         opens, follows = ((), joins) if link(b, hop) in overlay.links else (joins, ())
-        return Change(falls, opens, follows=follows, parts=parts, ground=after)
+        return Change(falls=falls, opens=opens, follows=follows, parts=parts, ground=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
         """Over-approximate the link changes when broker b leaves its parent (for u, if given)."""
@@ -243,7 +264,7 @@ class HeartbeatRounds:
         dropped = tuple([(b, v) for v in self.world.linkable[b]])
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
         joins = () if u is None else ((b, u, None),)
-        return Change(falls, joins, follows=joins, parts=parts)
+        return Change(falls=falls, opens=joins, follows=joins, parts=parts)
 
     def awaited_ends(self, b: BrokerId, *to: BrokerId) -> tuple[tuple[str, str], ...]:
         """Return the link ends that must have detected any disconnect before b changes parent."""
@@ -253,7 +274,8 @@ class HeartbeatRounds:
 
     def link_move(self, do: str, u: BrokerId, v: BrokerId) -> ScenarioAction:
         """link-up(u, v), link-down(u, v): two brokers enter or leave each other's radio range."""
-        pair, up = link(u, v), do == "link-up"
+        pair = link(u, v)
+        up = do == "link-up"
 
         def effect(overlay: HeartbeatOverlay) -> Change | str:
             if (pair in overlay.radio) == up:
@@ -278,11 +300,19 @@ class HeartbeatRounds:
         if self.world.broker:
             max_change = Change(meets=(pair,)) if up else Change(cuts=(pair,))
         awaited_ends = ((u, v), (v, u)) if up and self.world.broker else ()
-        return ScenarioAction(do, (("link", f"{u}–{v}"),), GROUND, effect, max_change, awaited_ends)
+        return ScenarioAction(
+            action=do,
+            arguments=(("link", f"{u}–{v}"),),
+            input_slot=GROUND,
+            effect=effect,
+            max_change=max_change,
+            awaited_ends=awaited_ends,
+        )
 
     def crash(self, b: BrokerId, volatile: bool) -> ScenarioAction:
         """crash(b): b loses all radio links. After a volatile crash it is its own leader."""
-        world, clients = self.world, self.world.visitors[b]
+        world = self.world
+        clients = self.world.visitors[b]
 
         def effect(overlay: HeartbeatOverlay) -> Change:
             after = overlay.with_radio(
@@ -296,15 +326,22 @@ class HeartbeatRounds:
                 pair for pair in overlay.radio if b in pair and pair not in overlay.links
             )
             cuts = others if self.drains else ()
-            return Change(falls, ground=after, cuts=cuts, forgets=forgets)
+            return Change(falls=falls, ground=after, cuts=cuts, forgets=forgets)
 
         forgets = (b,) if volatile and world.broker else ()
         cuts = tuple(link(b, z) for z in world.linkable[b]) if self.drains else ()
         falls = tuple((b, z) for z in (*clients, *world.linkable[b]))
-        max_change = Change(falls, cuts=cuts, forgets=forgets)
+        max_change = Change(falls=falls, cuts=cuts, forgets=forgets)
         arguments = (("broker", b), ("state", "volatile" if volatile else "durable"))
         max_change = max_change if world.broker else Change()
-        return ScenarioAction("crash", arguments, GROUND, effect, max_change, self.awaited_ends(b))
+        return ScenarioAction(
+            action="crash",
+            arguments=arguments,
+            input_slot=GROUND,
+            effect=effect,
+            max_change=max_change,
+            awaited_ends=self.awaited_ends(b),
+        )
 
     def free_link_moves(self) -> Iterator[tuple[ScenarioAction, MoveCost]]:
         """Yield a link-down and a link-up move for every possible link."""

@@ -71,7 +71,8 @@ class World(NodeLayout):
         assume: Assumptions | None = None,
         algorithms: Mapping[str, ModuleType] | None = None,
     ) -> None:
-        self.scenario, self.protocol = scenario, protocol
+        self.scenario = scenario
+        self.protocol = protocol
         self.assume = assume = effective_assumptions(assume or scenario.assume, protocol)
         # A model of only the overlay has no pub/sub brokers.
         brokers = [BrokerId(b) for b in scenario.brokers if protocol.name != OVERLAY]
@@ -94,12 +95,15 @@ class World(NodeLayout):
             returns=not lost,
             at_once=assume.client_links == "instant",
         )
-        self.rules, self.acts = self.family.rules, self.family.acts
+        self.rules = self.family.rules
+        self.acts = self.family.acts
         self.instant = assume.client_links == "instant"
         self.detects_separately = assume.notice != "together"
-        self.framed, self.in_custody = self.family.framed, self.family.in_custody
+        self.framed = self.family.framed
+        self.in_custody = self.family.in_custody
         self.layered = self.framed or self.in_custody
-        self.linkable, self.visitors = possible_links(scenario), possible_visitors(scenario)
+        self.linkable = possible_links(scenario)
+        self.visitors = possible_visitors(scenario)
 
         self.initial_overlay = initial_ground(scenario)
 
@@ -124,7 +128,8 @@ class World(NodeLayout):
         self.return_slots = [name for name in link_slots if has_tag(name, "back", "in doubt")]
 
         # Slot indices, by role.
-        self.overlay, self.budget = self.slot[GROUND], self.slot[BUDGET]
+        self.overlay = self.slot[GROUND]
+        self.budget = self.slot[BUDGET]
         self.broker = {b: self.slot[b] for b in brokers}
         self.subscriber = {s: self.slot[s] for s in subscribers}
         self.publisher = {p: self.slot[p] for p in publishers}
@@ -144,7 +149,8 @@ class World(NodeLayout):
         assume = self.assume
         visits = [(c, b) for b in brokers for c in self.visitors[b]]
         broker_channels: list[Channel] = [(u, v) for u in brokers for v in self.linkable[u]]
-        channels, receivers = [*broker_channels], (*brokers, *subscribers)
+        channels = [*broker_channels]
+        receivers = (*brokers, *subscribers)
         if not self.instant:  # a publisher receives only acknowledgements of frames
             channels += [c for c in client_channels if self.framed or c[1] in receivers]
         from_brokers = [channel for channel in channels if channel[0] in brokers]

@@ -60,7 +60,8 @@ class MessageCodec:
             name = getattr(value, "__name__", f"{type(value).__name__} object")
             counts[name] += 1
             name = name if counts[name] == 1 else f"{name}#{counts[name]}"
-            self.by_name[name], self.names[id(value)] = value, name
+            self.by_name[name] = value
+            self.names[id(value)] = name
         self.encoded_instance = memoize(self.encode_instance, 5_000)
 
     def encode(self, value: Any) -> Any:
@@ -80,7 +81,8 @@ class MessageCodec:
 
     def encode_instance(self, value: Any) -> dict[str, Any]:
         kind = type(value)
-        name, module = self.names.get(id(kind)), kind.__module__.partition(".")[0]
+        name = self.names.get(id(kind))
+        module = kind.__module__.partition(".")[0]
         if module in VALUE_MODULES:
             name = f"{module}.{kind.__name__}"
         for parts in () if name is None else decompositions(value):

@@ -26,12 +26,16 @@ class Environment:
     def __init__(
         self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
     ) -> None:
-        self.layout, self.ground, self.initial_budget = layout, slots.get(GROUND), slots.get(BUDGET)
+        self.layout = layout
+        self.ground = slots.get(GROUND)
+        self.initial_budget = slots.get(BUDGET)
         self.links = {node: {*slots[node].links} - {node} for node in nodes}
-        self.down, self.half_open_ends = set[str](), set[Channel]()
+        self.down = set[str]()
+        self.half_open_ends = set[Channel]()
         self.has_actions: dict[str, bool] = {}  # as each node last reported
         self.history: list[RuntimeMove] = []
-        self.budget, self.faults = self.initial_budget, FaultState(layout)
+        self.budget = self.initial_budget
+        self.faults = FaultState(layout)
 
     def effect_of(self, move: RuntimeMove) -> Any:
         """Return the move's effect in the current state, or None if it is disabled."""
@@ -128,9 +132,9 @@ class TcpEnvironment(Environment):
 def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
     """Return the part of a change that concerns one node. `falls`: the links that did go down."""
     return Change(
-        tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
-        tuple(entry for entry in change.opens if node in entry[:2]),
-        tuple(entry for entry in change.tells if entry[0] == node),
+        falls=tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
+        opens=tuple(entry for entry in change.opens if node in entry[:2]),
+        tells=tuple(entry for entry in change.tells if entry[0] == node),
         forgets=tuple(name for name in change.forgets if name == node),
         follows=tuple(entry for entry in change.follows if entry[0] == node),
         meets=tuple(pair for pair in change.meets if node in pair),

@@ -66,7 +66,9 @@ def log_line(
 
     `move_action` names the move that the node performs, and is empty for other steps.
     """
-    last, connections, number = {}, {}, None
+    last = {}
+    connections = {}
+    number = None
     for target, event, arguments in events:
         if target != node or event in UNLOGGED_EVENTS:
             continue
@@ -143,10 +145,10 @@ def log_codec(layout: NodeLayout) -> LogCodec:
     """Return the log codec of a scenario or a user-defined network."""
     if isinstance(layout, World):
         return LogCodec(
-            to_data,
-            message_from_data,
-            lambda before, after: changed_fields(before.own, after.own, field_to_data),
-            lambda node, name: field_to_data(node.own, name),
+            encode=to_data,
+            decode=message_from_data,
+            changes=lambda before, after: changed_fields(before.own, after.own, field_to_data),
+            field=lambda node, name: field_to_data(node.own, name),
         )
     codec = network_codec(layout)
 
@@ -161,10 +163,10 @@ def log_codec(layout: NodeLayout) -> LogCodec:
             return {"$text": digest_text(getattr(node, name))}
 
     return LogCodec(
-        codec.encode,
-        lambda data: layout.pack(codec.decode(data)),
-        lambda before, after: changed_fields(before.node, after.node, field),
-        lambda state, name: field(state.node, name),
+        encode=codec.encode,
+        decode=lambda data: layout.pack(codec.decode(data)),
+        changes=lambda before, after: changed_fields(before.node, after.node, field),
+        field=lambda state, name: field(state.node, name),
     )
 
 

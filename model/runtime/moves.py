@@ -66,7 +66,14 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
         *(convert(move, StepKind.MAY, layout.budget_cost("at_most")) for move in layout.may),
         *fault_moves(layout),
         *(
-            RuntimeMove("act", name, f"act({name})", name, perform_action, StepKind.MAY)
+            RuntimeMove(
+                action="act",
+                actor=name,
+                label=f"act({name})",
+                input_slot=name,
+                effect=perform_action,
+                kind=StepKind.MAY,
+            )
             for name in layout.nodes
             if layout.has_handler(name, "act")
         ),
@@ -92,15 +99,15 @@ def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
             actor = actor_of(move.action, move.arguments)
             label = f"{move.action}({', '.join(value for _, value in move.arguments)})"
             yield RuntimeMove(
-                move.action,
-                actor,
-                label,
-                move.input_slot,
-                move.effect,
-                kind,
-                cost,
-                move.awaited_ends,
-                when_quiescent,
+                action=move.action,
+                actor=actor,
+                label=label,
+                input_slot=move.input_slot,
+                effect=move.effect,
+                kind=kind,
+                cost=cost,
+                awaited_ends=move.awaited_ends,
+                only_when_quiescent=when_quiescent,
             )
 
 
@@ -111,13 +118,13 @@ def network_runtime_move(
     if not isinstance(move, Move):
         name = str(getattr(move, "__name__", "happens"))
         return RuntimeMove(
-            name,
-            "",
-            name,
-            compiler.move_input_slot(move),
-            partial(compiler.evaluate_move, move),
-            kind,
-            cost,
+            action=name,
+            actor="",
+            label=name,
+            input_slot=compiler.move_input_slot(move),
+            effect=partial(compiler.evaluate_move, move),
+            kind=kind,
+            cost=cost,
         )
     if isinstance(move, Partition | Heal):
         action, labels = move_label(move)
@@ -137,12 +144,21 @@ def network_runtime_move(
 
     arguments = ", ".join(str(getattr(move, field.name)) for field in fields(move))  # type: ignore[arg-type]
     action = type(move).__name__.lower()
-    return RuntimeMove(action, actor, f"{action}({arguments})", actor, effect, kind, cost)
+    return RuntimeMove(
+        action=action,
+        actor=actor,
+        label=f"{action}({arguments})",
+        input_slot=actor,
+        effect=effect,
+        kind=kind,
+        cost=cost,
+    )
 
 
 def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
     """Yield the budgeted faults, their recoveries, and the connection timeouts."""
-    net, convert = compiler.net, partial(network_runtime_move, compiler, cost=None)
+    net = compiler.net
+    convert = partial(network_runtime_move, compiler, cost=None)
     nodes = [name for name in compiler.participants if name not in compiler.monitors]
     for name, budget in net.crashes.items() if isinstance(net.crashes, Mapping) else ():
         if budget and name not in nodes:
@@ -165,4 +181,6 @@ def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
 def fixed_move(action: str, arguments: Iterable[str], effect: Any, kind: StepKind) -> RuntimeMove:
     """Return a move that no node performs, and whose effect is always the same."""
     label = f"{action}({', '.join(arguments)})"
-    return RuntimeMove(action, "", label, GROUND, lambda _: effect, kind)
+    return RuntimeMove(
+        action=action, actor="", label=label, input_slot=GROUND, effect=lambda _: effect, kind=kind
+    )

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.durations import parse_duration, timer_range
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import ORIGIN, NodeLayout, Origin, SlotName
+from roamcheck.model.compiler.layout import ORIGIN, NodeLayout, RestartOrigin, SlotName
 from roamcheck.model.compiler.moves import apply_move
 from roamcheck.model.network import Change, Crash, Restart
 
@@ -58,10 +58,14 @@ class NodeRunner:
         layout: NodeLayout,
         codec: LogCodec | None,
         state: Any,
-        origin: Origin | None = None,
+        origin: RestartOrigin | None = None,
     ) -> None:
-        self.name, self.layout, self.codec, self.state = name, layout, codec, state
-        self.origin, self.is_timed = origin, latency_range(layout) is not None
+        self.name = name
+        self.layout = layout
+        self.codec = codec
+        self.state = state
+        self.origin = origin
+        self.is_timed = latency_range(layout) is not None
         self.execution_class = LocalTcpExecution if uses_tcp(layout) else StepExecution
         self.connections: dict[str, int] = {}  # over tcp, the number of the newest one by peer
         self.is_live = isinstance(getattr(state, "node", None), LiveSnapshot)
@@ -96,7 +100,7 @@ class NodeRunner:
     ) -> StepOutput | None:
         """Call a handler and commit the chosen outcome. Return None if it defers the event."""
         if not self.state.up:  # a crashed node drops it
-            return StepOutput({}, [], [], None)
+            return StepOutput(sends={}, undelivered=[], link_requests=[], line=None)
         execution = self.begin_step({})
         branches = [*execution.call_branching(self.name, event, *arguments, connection=connection)]
         return self.commit(choose(branches) if branches[1:] else branches[0]) if branches else None
@@ -116,7 +120,11 @@ class NodeRunner:
         if not effective:
             return None
         execution = choose(branches)
-        return self.commit(execution) if execution in effective else StepOutput({}, [], [], None)
+        return (
+            self.commit(execution)
+            if execution in effective
+            else StepOutput(sends={}, undelivered=[], link_requests=[], line=None)
+        )
 
     def detect_disconnect(self, other: str, in_flight: Sequence[Any]) -> StepOutput:
         """Handle the loss of the link to `other`, on which these messages were in flight."""
@@ -150,7 +158,14 @@ class NodeRunner:
         """Adopt the node's new state, and return the step's sends and log line."""
         before, self.state = self.state, execution.values[self.name]
         has_restarted = (self.name, "restart", ()) in execution.events
-        output = StepOutput({}, [], [], None, reset_timers(execution), has_restarted)
+        output = StepOutput(
+            sends={},
+            undelivered=[],
+            link_requests=[],
+            line=None,
+            reset_timers=reset_timers(execution),
+            has_restarted=has_restarted,
+        )
         for name, messages in execution.appended.items():
             match name:
                 case (self.name, to):
@@ -161,7 +176,8 @@ class NodeRunner:
                     output.link_requests.extend(messages)
         if self.codec is None:
             return output
-        encode, changes = self.codec.encode, self.codec.changes(before, self.state)
+        encode = self.codec.encode
+        changes = self.codec.changes(before, self.state)
         line = log_line(self.name, execution.events, self.state, move_action, encode)
         if line is not None:
             sends = {to: [*map(encode, messages)] for to, messages in output.sends.items()}

@@ -53,7 +53,9 @@ class ObjectCodec(MessageCodec):
         try:
             return conversion(value)
         finally:
-            self.encoded, self.decoded, self.is_in_message = {}, {}, False
+            self.encoded = {}
+            self.decoded = {}
+            self.is_in_message = False
 
     def encode_part(self, value: Any) -> Any:
         if isinstance(value, Packet):

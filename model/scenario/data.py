@@ -44,7 +44,10 @@ class ScenarioError(UsageError):
 
     def __init__(self, where: str, line: int | None, problem: str, hint: str) -> None:
         super().__init__(where, line, problem, hint)
-        self.where, self.line, self.problem, self.hint = where, line, problem, hint
+        self.where = where
+        self.line = line
+        self.problem = problem
+        self.hint = hint
 
     def __str__(self) -> str:
         location = printable(self.where) + ("" if self.line is None else f":{self.line}")
@@ -76,7 +79,7 @@ class Expectation:
 
 
 @dataclass(frozen=True, slots=True)
-class Move:
+class ScenarioMove:
     """A scripted environment step, enabled once when its guard holds and its `after` moves are
     done.
     """
@@ -97,7 +100,7 @@ class Move:
 
 
 @dataclass(frozen=True, slots=True)
-class Subscriber:
+class ScenarioSubscriber:
     """A subscriber with its initial broker (None if detached) and initial filters."""
 
     name: str
@@ -106,7 +109,7 @@ class Subscriber:
 
 
 @dataclass(frozen=True, slots=True)
-class Publisher:
+class ScenarioPublisher:
     """A publisher with its initial broker (None if detached)."""
 
     name: str
@@ -114,7 +117,7 @@ class Publisher:
 
 
 @dataclass(frozen=True, slots=True)
-class Event:
+class ScenarioEvent:
     """An event that one client, a publisher or a subscriber, publishes at most once."""
 
     name: str
@@ -209,11 +212,11 @@ class Scenario:
     links: tuple[tuple[str, str], ...] = ()
     overlay: Heartbeats | None = None  # None: migrations and merges are moves
     filters: tuple[tuple[str, Filter], ...] = ()
-    subscribers: tuple[Subscriber, ...] = ()
-    publishers: tuple[Publisher, ...] = ()
-    events: tuple[Event, ...] = ()
+    subscribers: tuple[ScenarioSubscriber, ...] = ()
+    publishers: tuple[ScenarioPublisher, ...] = ()
+    events: tuple[ScenarioEvent, ...] = ()
     settled: bool = True  # all SUBs flooded at the start; or subscribing is part of the run
-    moves: tuple[Move, ...] = ()
+    moves: tuple[ScenarioMove, ...] = ()
     free: Free = Free()
     assume: Assumptions = Assumptions()
     readings: tuple[tuple[str, str], ...] = ()

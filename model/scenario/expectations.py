@@ -46,7 +46,8 @@ def _read_expectation(path: KeyPath, value: object) -> Expectation:
 
 
 def _read_expected(table: Table, name: str) -> Expected:
-    value, path = table.get(name), (*table.path, name)
+    value = table.get(name)
+    path = (*table.path, name)
     if isinstance(value, dict):
         steps = Table(path, value, (WITHIN,)).require(WITHIN, _HINT)
         if isinstance(steps, bool) or not isinstance(steps, int) or not 0 <= steps < 2**31:

@@ -13,7 +13,8 @@ from .tables import FieldError, choices_hint, format_names
 
 def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> None:
     """Raise FieldError unless each connected component has exactly one leader."""
-    path, actual = ("network", "leaders"), show(scenario.leaders)
+    path = ("network", "leaders")
+    actual = show(scenario.leaders)
     leader_of: dict[str, str] = {}
     for leader in scenario.leaders:
         if leader not in component:
@@ -72,7 +73,8 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
             )
     if scenario.overlay is None:
         return
-    path, reachable = ("overlay", "radio"), {broker: {broker} for broker in scenario.brokers}
+    path = ("overlay", "radio")
+    reachable = {broker: {broker} for broker in scenario.brokers}
     for u, v in scenario.overlay.radio:
         for end in (u, v):
             if end not in reachable:

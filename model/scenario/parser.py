@@ -27,14 +27,14 @@ from .data import (
     MOVES,
     WORLDS,
     Assumptions,
-    Event,
     Free,
     Heartbeats,
-    Move,
-    Publisher,
     Scenario,
     ScenarioError,
-    Subscriber,
+    ScenarioEvent,
+    ScenarioMove,
+    ScenarioPublisher,
+    ScenarioSubscriber,
 )
 from .expectations import check_expectations, read_expectations
 from .locations import to_scenario_error
@@ -195,11 +195,11 @@ def _read_scenario(data: object) -> Scenario:
             (name, _read_filter(("filters", name), table)) for name, table in top.entries("filters")
         ),
         subscribers=tuple(
-            Subscriber(table.key, table.optional_name("at"), table.names("filters"))
+            ScenarioSubscriber(table.key, table.optional_name("at"), table.names("filters"))
             for table in top.tables("subscribers", _KEYS["subscribers"])
         ),
         publishers=tuple(
-            Publisher(table.key, table.optional_name("at"))
+            ScenarioPublisher(table.key, table.optional_name("at"))
             for table in top.tables("publishers", _KEYS["publishers"])
         ),
         events=tuple(map(_read_event, top.tables("events", _KEYS["events"]))),
@@ -243,7 +243,13 @@ def _read_overlay(data: object) -> Heartbeats | None:
             "it counts the missed rounds before a broker declares itself leader",
         )
     periods = table.count("periods") if "periods" in table.data else None
-    return Heartbeats(radio, misses, table.count("lost"), table.count("late"), periods)
+    return Heartbeats(
+        radio=radio,
+        misses=misses,
+        lost=table.count("lost"),
+        late=table.count("late"),
+        periods=periods,
+    )
 
 
 def _read_filter(path: KeyPath, table: object) -> Filter:
@@ -253,17 +259,17 @@ def _read_filter(path: KeyPath, table: object) -> Filter:
         raise FieldError((*path, *error.path), error.found, error.problem, error.hint) from None
 
 
-def _read_event(table: Table) -> Event:
+def _read_event(table: Table) -> ScenarioEvent:
     publisher = table.name("from")
     try:
-        return Event(table.key, publisher, parse_attributes(table.get("attributes", {})))
+        return ScenarioEvent(table.key, publisher, parse_attributes(table.get("attributes", {})))
     except FilterError as error:
         raise FieldError(
             (*table.path, "attributes", *error.path), error.found, error.problem, error.hint
         ) from None
 
 
-def _read_move(table: Table) -> Move:
+def _read_move(table: Table) -> ScenarioMove:
     do = table.choice("do", tuple(MOVES))
     required = MOVES[do]
     if "client" in required:
@@ -285,7 +291,7 @@ def _read_move(table: Table) -> Move:
             (*table.path, "replay"), show(replay), "not a boolean", "expected true or false"
         )
     arguments = {key: table.name(key) for key in required if key not in ("link", "state")}
-    return Move(
+    return ScenarioMove(
         id=table.name("id"),
         do=do,
         after=table.names("after"),

@@ -8,7 +8,7 @@ from dataclasses import fields, replace
 
 from roamcheck.spec.filters import filter_table
 
-from .data import ASSUMPTIONS, JSON, Assumptions, Free, Heartbeats, Move, Scenario
+from .data import ASSUMPTIONS, JSON, Assumptions, Free, Heartbeats, Scenario, ScenarioMove
 from .expectations import expectations_data
 from .locations import HEADER_DEPTH
 from .parser import dashed
@@ -21,7 +21,8 @@ def assumed_values(assume: Assumptions) -> dict[str, JSON]:
 
 def as_data(scenario: Scenario) -> dict[str, JSON]:
     """Return the scenario as canonical JSON data, omitting empty sections and unset values."""
-    s, assume = scenario, scenario.assume
+    s = scenario
+    assume = scenario.assume
     assumed: dict[str, JSON] = {
         key: value
         for key, value in {"world": assume.world, **assumed_values(assume)}.items()
@@ -82,10 +83,10 @@ def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:
     }
 
 
-def _move_table(move: Move) -> JSON:
+def _move_table(move: ScenarioMove) -> JSON:
     values = {
         field.name: getattr(move, field.name)
-        for field in fields(Move)
+        for field in fields(ScenarioMove)
         if getattr(move, field.name) not in (None, (), field.default)
     }
     return {key: [*value] if isinstance(value, tuple) else value for key, value in values.items()}

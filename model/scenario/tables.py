@@ -20,7 +20,10 @@ class FieldError(Exception):
 
     def __init__(self, path: KeyPath, actual: str | None, problem: str, hint: str = "") -> None:
         super().__init__(path, actual, problem, hint)
-        self.path, self.actual, self.problem, self.hint = path, actual, problem, hint
+        self.path = path
+        self.actual = actual
+        self.problem = problem
+        self.hint = hint
 
 
 def format_names(names: Iterable[str]) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Mapping
 from roamcheck.nodes.quoting import show
 from roamcheck.spec.filters import matches, satisfiable
 
-from .data import Move, Scenario
+from .data import Scenario, ScenarioMove
 from .overlay_validation import check_leaders, check_overlay, overlay_warnings
 from .tables import FieldError, KeyPath, choices_hint, format_names
 
@@ -160,7 +160,8 @@ def _components(scenario: Scenario) -> dict[str, list[str]]:
 
 def _find_path(neighbours: Mapping[str, list[str]], start: str, goal: str) -> list[str]:
     """Return the path between two connected brokers, by depth-first search."""
-    came_from, stack = {start: start}, [start]
+    came_from = {start: start}
+    stack = [start]
     while goal not in came_from:
         node = stack.pop()
         for neighbour in neighbours[node]:
@@ -254,7 +255,8 @@ def _check_order(scenario: Scenario) -> None:
             )
     _, blocked = _topological_order(scenario.moves)
     if blocked:
-        current, visited = min(blocked), dict[str, int]()
+        current = min(blocked)
+        visited = dict[str, int]()
         while current not in visited:
             visited[current] = len(visited)
             current = next(other for other in blocked[current].after if other in blocked)
@@ -267,9 +269,11 @@ def _check_order(scenario: Scenario) -> None:
         )
 
 
-def _topological_order(moves: tuple[Move, ...]) -> tuple[list[Move], dict[str, Move]]:
+def _topological_order(
+    moves: tuple[ScenarioMove, ...],
+) -> tuple[list[ScenarioMove], dict[str, ScenarioMove]]:
     """Sort moves by `after` (Kahn's algorithm); also return those blocked by a cycle, by id."""
-    followers: dict[str, list[Move]] = {}
+    followers: dict[str, list[ScenarioMove]] = {}
     for move in moves:
         for other in move.after:
             followers.setdefault(other, []).append(move)
@@ -388,7 +392,8 @@ def log10_interleavings(scenario: Scenario) -> float:
     for move in reversed(ordered):  # bit[m] becomes the set of m and all that wait for it
         for other in move.after:
             bit[other] |= bit[move.id]
-    brokers, overlay = len(scenario.brokers), max(len(scenario.brokers) - 1, 1)
+    brokers = len(scenario.brokers)
+    overlay = max(len(scenario.brokers) - 1, 1)
     free = (
         (scenario.free.publish, len(scenario.events)),
         (2 * scenario.free.client_moves, math.sqrt(len(scenario.subscribers) * brokers)),

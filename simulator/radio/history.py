@@ -10,7 +10,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from roamcheck.model.scenario import Event, Move, Publisher, Scenario, Subscriber
+from roamcheck.model.scenario import (
+    Scenario,
+    ScenarioEvent,
+    ScenarioMove,
+    ScenarioPublisher,
+    ScenarioSubscriber,
+)
 from roamcheck.spec.filters import parse_filter
 
 
@@ -64,9 +70,11 @@ def failure_scenario(
         leaders=tuple(b for b in brokers if hops[b] is None),
         links=tuple((b, hop) for b, hop in hops.items() if hop is not None),
         filters=(("f1", f1),),
-        subscribers=(Subscriber(failure.subscriber, parents.get(failure.subscriber), ("f1",)),),
-        publishers=(Publisher(failure.publisher, home),),
-        events=(Event("e1", failure.publisher, (("topic", "news"),)),),
+        subscribers=(
+            ScenarioSubscriber(failure.subscriber, parents.get(failure.subscriber), ("f1",)),
+        ),
+        publishers=(ScenarioPublisher(failure.publisher, home),),
+        events=(ScenarioEvent("e1", failure.publisher, (("topic", "news"),)),),
         moves=tuple(sequenced(unordered)),
     )
 
@@ -86,15 +94,15 @@ def as_moves(
     hops: dict[str, str | None],
     home: str | None,
     failure: DeliveryFailure,
-) -> Iterator[Move]:
+) -> Iterator[ScenarioMove]:
     """Yield the scenario moves for `timeline`, in which None marks the publication."""
     for entry in timeline:
         if entry is None:
-            yield Move("", "publish", event="e1")
+            yield ScenarioMove("", "publish", event="e1")
         elif entry.node == failure.subscriber:
             if home is not None:
-                yield Move("", "detach", subscriber=entry.node)
-            yield Move("", "attach", subscriber=entry.node, to=entry.to)
+                yield ScenarioMove("", "detach", subscriber=entry.node)
+            yield ScenarioMove("", "attach", subscriber=entry.node, to=entry.to)
             home = entry.to
         else:
             broker = entry.node
@@ -102,13 +110,13 @@ def as_moves(
             hops[broker] = entry.to
             if entry.to is None:
                 if old_hop is not None:
-                    yield Move("", "link-down", link=(broker, old_hop))
+                    yield ScenarioMove("", "link-down", link=(broker, old_hop))
             elif hops[entry.to] != broker:  # otherwise this is the automatic reversal after a merge
                 kind = "merge" if old_hop is None else "migrate"
-                yield Move("", kind, broker=broker, to=entry.to)
+                yield ScenarioMove("", kind, broker=broker, to=entry.to)
 
 
-def sequenced(moves: list[Move]) -> Iterator[Move]:
+def sequenced(moves: list[ScenarioMove]) -> Iterator[ScenarioMove]:
     """Number the moves, and make each depend on the previous one."""
     for k, move in enumerate(moves):
         yield replace(move, id=f"m{k + 1}", after=(f"m{k}",) if k else ())

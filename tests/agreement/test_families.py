@@ -13,7 +13,7 @@ from scenario_families import Family, members
 
 from roamcheck import check, load
 from roamcheck.checker.verdicts.verdict import Violated
-from roamcheck.model.scenario import Move, Scenario
+from roamcheck.model.scenario import Scenario, ScenarioMove
 from roamcheck.spec.properties import PROPERTIES
 
 # brokers, subscribers, free budget, bounce; then scenarios, and how many fail as printed and
@@ -52,7 +52,9 @@ def with_ordered_publications(scenario: Scenario) -> Scenario:
     """Publish the events in a fixed order, as the independent implementation did."""
     names = [event.name for event in scenario.events]
     moves = [
-        Move(f"publish-{e}", "publish", event=e, after=tuple(f"publish-{d}" for d in names[:k]))
+        ScenarioMove(
+            f"publish-{e}", "publish", event=e, after=tuple(f"publish-{d}" for d in names[:k])
+        )
         for k, e in enumerate(names)
     ]
     return replace(

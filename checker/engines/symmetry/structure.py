@@ -11,7 +11,7 @@ from typing import Any
 
 from roamcheck.model.compiler.channels import append_unordered
 from roamcheck.model.compiler.faults.crashes import REMAINING as CRASHES
-from roamcheck.model.compiler.layout import BUDGET, ORIGIN, Origin, SlotName
+from roamcheck.model.compiler.layout import BUDGET, ORIGIN, RestartOrigin, SlotName
 from roamcheck.model.compiler.network_layout import NetworkLayout, slot_label
 from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.network import Move, Partition
@@ -32,7 +32,7 @@ class Automorphism:
         self.layout = layout
         self.swap = swap
         self.functions: dict[int, Any] = {}  # by the address of a function move: its image
-        self.origins: dict[Origin, Origin] = {}
+        self.origins: dict[RestartOrigin, RestartOrigin] = {}
         self.unordered = set() if layout.policy.is_fifo else {*layout.channels}
         self.require_invariant_links()
         net = layout.net
@@ -125,7 +125,7 @@ class Automorphism:
         """Require that the states before `start` are invariant, and match their origins."""
         names = [name for name in self.layout.names if name != ORIGIN]
         states = [
-            (tuple(slots[name] for name in names), slots.get(ORIGIN, Origin(0)))
+            (tuple(slots[name] for name in names), slots.get(ORIGIN, RestartOrigin(0)))
             for slots in self.layout.states_before_start()
         ]
         origins = {identity(state): origin for state, origin in states}

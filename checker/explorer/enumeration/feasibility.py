@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay, initial_ground
 from roamcheck.model.pubsub.overlay import Overlay, link
-from roamcheck.model.scenario import Move, Scenario
+from roamcheck.model.scenario import Scenario, ScenarioMove
 from roamcheck.spec.messages import BrokerId
 
 
@@ -67,7 +67,9 @@ def _successors(scenario: Scenario, state: TopologyState) -> Iterator[TopologySt
                 yield replace(after, fired=state.fired | {move.id})
 
 
-def _apply_move(scenario: Scenario, move: Move, state: TopologyState) -> TopologyState | None:
+def _apply_move(
+    scenario: Scenario, move: ScenarioMove, state: TopologyState
+) -> TopologyState | None:
     """Return the state after `move`, or None if it is disabled.
 
     The guards mirror those of the environment and overlay steps in `model/pubsub/`.

@@ -17,7 +17,7 @@ from roamcheck.nodes.errors import UsageError
 if TYPE_CHECKING:
     import networkx as nx
 
-    from roamcheck.model.scenario import Move, Scenario
+    from roamcheck.model.scenario import Scenario, ScenarioMove
 
 NONE = -1
 # Every move has a subject. All but crashes also have a target: the destination, or the other end of
@@ -266,13 +266,20 @@ def _sorting_permutations(moves: list[Action], ranked: list[Action]) -> Iterator
 
 def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "") -> Scenario:
     """Convert a candidate to a scenario, keeping the transitive reduction of its order."""
-    from roamcheck.model.scenario import Event, Heartbeats, Move, Publisher, Scenario, Subscriber
+    from roamcheck.model.scenario import (
+        Heartbeats,
+        Scenario,
+        ScenarioEvent,
+        ScenarioMove,
+        ScenarioPublisher,
+        ScenarioSubscriber,
+    )
     from roamcheck.spec.filters import parse_filter
 
     brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
     units = [_scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
-        (Move(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
+        (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
         for e in range(candidate.size.events)
     ]
     direct = [
@@ -282,7 +289,7 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
             (i, k) in candidate.before and (k, j) in candidate.before for k in range(len(units))
         )
     ]
-    moves: list[Move] = []
+    moves: list[ScenarioMove] = []
     for j, unit in enumerate(units):
         after = tuple(units[i][-1].id for i in range(len(units)) if (i, j) in direct)
         moves += [replace(unit[0], after=after), *unit[1:]]
@@ -304,39 +311,43 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
             for f in range(candidate.size.filters)
         ),
         subscribers=tuple(
-            Subscriber(f"s{s + 1}", brokers[b], (f"f{f + 1}",))
+            ScenarioSubscriber(f"s{s + 1}", brokers[b], (f"f{f + 1}",))
             for s, (b, f) in enumerate(candidate.subscribers)
         ),
         publishers=tuple(
-            Publisher(f"p{p + 1}", brokers[b]) for p, b in enumerate(candidate.publishers)
+            ScenarioPublisher(f"p{p + 1}", brokers[b]) for p, b in enumerate(candidate.publishers)
         ),
         events=tuple(
-            Event(f"e{e + 1}", f"p{p + 1}", (("topic", f"t{f + 1}"),))
+            ScenarioEvent(f"e{e + 1}", f"p{p + 1}", (("topic", f"t{f + 1}"),))
             for e, (p, f) in enumerate(candidate.events)
         ),
         moves=tuple(moves),
     )
 
 
-def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[Move, ...]:
+def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[ScenarioMove, ...]:
     """Convert an index-encoded action to scenario moves. Moving a client takes two: detach and
     attach.
     """
-    from roamcheck.model.scenario import Move
+    from roamcheck.model.scenario import ScenarioMove
 
     kind, x, y = action
     name = f"move-{number + 1}"
     if kind in (CLIENT_MOVE, PUBLISHER_MOVE):
         subscriber = f"s{x + 1}" if kind == CLIENT_MOVE else None
         publisher = f"p{x + 1}" if kind == PUBLISHER_MOVE else None
-        detach = Move(f"{name}-leaves", "detach", subscriber=subscriber, publisher=publisher)
+        detach = ScenarioMove(
+            f"{name}-leaves", "detach", subscriber=subscriber, publisher=publisher
+        )
         return detach, replace(detach, id=name, do="attach", after=(detach.id,), to=brokers[y])
     if kind in (LINK_DOWN, LINK_UP):
-        return (Move(name, KINDS[kind], link=(brokers[x], brokers[y])),)
+        return (ScenarioMove(name, KINDS[kind], link=(brokers[x], brokers[y])),)
     if kind in (MIGRATE, MERGE):
-        return (Move(name, KINDS[kind], broker=brokers[x], to=brokers[y]),)
+        return (ScenarioMove(name, KINDS[kind], broker=brokers[x], to=brokers[y]),)
     return (
-        Move(name, "crash", broker=brokers[x], state="durable" if kind == DURABLE else "volatile"),
+        ScenarioMove(
+            name, "crash", broker=brokers[x], state="durable" if kind == DURABLE else "volatile"
+        ),
     )
 
 

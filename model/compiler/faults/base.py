@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
-from roamcheck.model.compiler.bounds import Bounds
+from roamcheck.model.compiler.bounds import StateConstraints
 from roamcheck.model.compiler.channels import Arrival
 from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import Accesses, Channel, SlotName
@@ -23,7 +23,8 @@ class Fault(ABC):
     """Every method but `is_used` has a default that changes nothing."""
 
     def __init__(self, layout: NetworkLayout) -> None:
-        self.layout, self.net = layout, layout.net  # the layout has no slots yet
+        self.layout = layout
+        self.net = layout.net  # the layout has no slots yet
 
     @staticmethod
     @abstractmethod
@@ -47,7 +48,7 @@ class Fault(ABC):
         """Return the implementation of a move, if it is one of its own."""
         return None
 
-    def add_bounds(self, bounds: Bounds) -> None:
+    def add_bounds(self, bounds: StateConstraints) -> None:
         """Add its state constraints."""
         return
 

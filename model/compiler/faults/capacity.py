@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, Bounds
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.interface import Predicate
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.violation import Violation
@@ -28,7 +28,7 @@ class Capacity(Fault):
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         return f"queues stay within capacity={net.capacity}"
 
-    def add_bounds(self, bounds: Bounds) -> None:
+    def add_bounds(self, bounds: StateConstraints) -> None:
         for name, slot in self.layout.slot.items():
             match name:
                 case (u, v):

@@ -84,7 +84,8 @@ class Tcp(Fault):
 
     def ended_steps(self, factory: StepFactory, channel: Channel, number: int) -> Iterator[Step]:
         """Yield the steps in which a node reads an ended connection, and then notices its end."""
-        (u, v), queue = channel, ("ended", *channel)
+        u, v = channel
+        queue = ("ended", *channel)
         absent = Disabled(f"{v} has yet to notice that its connection {number} to {u} has ended")
 
         def find(connections: tuple[Ended, ...]) -> Ended | None:
@@ -114,7 +115,8 @@ class Tcp(Fault):
 
         reads, appends = self.layout.handler_accesses(v)
         accesses = [queue, *reads, *self.layout.fault_reads("deliver", channel)], appends
-        label, kind = ("connection", str(number)), StepKind.PROTOCOL
+        label = ("connection", str(number))
+        kind = StepKind.PROTOCOL
         steps: list[Step] = []
         if channel in self.layout.slot:
             arguments = (("from", u), ("to", v), label)

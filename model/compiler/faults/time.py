@@ -163,8 +163,8 @@ class Time(Fault):
             "tick",
             (("seconds", str(self.tick / MICROSECONDS)),),
             StepKind.PROTOCOL,
-            tick,
-            Footprint(appends=slots),
+            act=tick,
+            footprint=Footprint(appends=slots),
             needs_effect=True,
             guards=tuple(deadline(action) for action in factory.actions if action.source in slots),
         )
@@ -172,7 +172,8 @@ class Time(Fault):
 
 def deadline(action: Action) -> Guard:
     """Return the guard that stops time while the action is enabled for an overdue item."""
-    takes, reads = action.footprint.takes, action.footprint.reads
+    takes = action.footprint.takes
+    reads = action.footprint.reads
     overdue = Violation(f"{action.label} is not overdue")
 
     def check(values: tuple[Any, ...]) -> Violation | None:

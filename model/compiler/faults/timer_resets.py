@@ -27,7 +27,8 @@ class TimerResets(Fault):
 
     def finish(self, execution: StepExecution) -> None:
         resets = [event for event in execution.events if self.is_postponement(execution, event)]
-        source, values = execution.source, execution.values
+        source = execution.source
+        values = execution.values
         if resets or ClockedState in map(type, source.values()):
             for node in self.layout.nodes.keys() & values.keys():
                 values[node] = self.with_timers(node, source[node], values[node], resets)

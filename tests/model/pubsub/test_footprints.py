@@ -23,7 +23,7 @@ from roamcheck.model.interface import (
     StepKind,
     step_input,
 )
-from roamcheck.model.scenario import Move
+from roamcheck.model.scenario import ScenarioMove
 from support.footprints import ContractViolation, action_name, check_step, check_walk, enabled, walk
 from support.ideal_world import ideal_config
 
@@ -201,7 +201,7 @@ def test_every_model_action_is_in_the_list_of_expected_actions(case: str) -> Non
 # ---- effects that walks rarely reach: returned and resent messages -------------------------------
 
 # scenario, extra moves, options, expected (action, category of the slot appended to)
-RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]]]] = {
+RARE: dict[str, tuple[str, tuple[ScenarioMove, ...], dict[str, Any], set[tuple[str, str]]]] = {
     "a migrant's old parent sends again": (
         "free-star",
         (),
@@ -216,13 +216,13 @@ RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]
     ),
     "one end of a failed link sends again": (
         "client-migration-publish",
-        (Move("cut", "link-down", link=("b1", "b2")),),
+        (ScenarioMove("cut", "link-down", link=("b1", "b2")),),
         {"readings": "amended", "assumptions": {"client-links": "instant"}},
         {("link-down", "channel")},
     ),
     "a neighbour of a crash sends again": (
         "client-migration-publish",
-        (Move("crash", "crash", broker="b1", state="durable"),),
+        (ScenarioMove("crash", "crash", broker="b1", state="durable"),),
         {"readings": "amended", "assumptions": {"client-links": "instant"}},
         {("crash", "channel")},
     ),
@@ -234,7 +234,7 @@ RARE: dict[str, tuple[str, tuple[Move, ...], dict[str, Any], set[tuple[str, str]
     ),
     "a client leaves a broker that sends again": (
         "child-above-parent",
-        (Move("leave", "detach", subscriber="s1"),),
+        (ScenarioMove("leave", "detach", subscriber="s1"),),
         {"reading": {"on-return": "reroute"}},
         {("detach subscriber", "channel")},
     ),

@@ -35,10 +35,10 @@ from roamcheck.model.interface import Disabled, State, StepKind, fire
 from roamcheck.model.scenario import (
     Free,
     Heartbeats,
-    Move,
     Scenario,
     ScenarioError,
-    Subscriber,
+    ScenarioMove,
+    ScenarioSubscriber,
     parse_scenario,
     to_toml,
 )
@@ -66,9 +66,9 @@ def network(radio: str, hops: str, *moves: str, at: str = "", **heartbeats: int)
         links=links,
         overlay=Heartbeats(pairs, **heartbeats),
         filters=(("f1", parse_filter({"topic": "t"})),) if at else (),
-        subscribers=(Subscriber("s1", at, ("f1",)),) if at else (),
+        subscribers=(ScenarioSubscriber("s1", at, ("f1",)),) if at else (),
         moves=tuple(
-            Move(f"m{n}", f"link-{do}", after=(f"m{n - 1}",) if n else (), link=pair)
+            ScenarioMove(f"m{n}", f"link-{do}", after=(f"m{n - 1}",) if n else (), link=pair)
             for n, (do, pair) in enumerate(changed)
         ),
     )
@@ -355,15 +355,17 @@ def test_omitting_either_heartbeat_protocol_fix_causes_a_violation() -> None:
     """The fixes are the options old-link = numbered and short-break = migrates."""
     ring = network(RING, "b2>b1 b3>b1", at="b3")
     moves = (
-        Move("leaves", "detach", subscriber="s1"),
-        Move("comes", "attach", ("leaves",), subscriber="s1", to="b1"),
+        ScenarioMove("leaves", "detach", subscriber="s1"),
+        ScenarioMove("comes", "attach", ("leaves",), subscriber="s1", to="b1"),
     )
     roaming = replace(ring, moves=moves)
     assert "arrow" in violated(check_ideal(roaming, "mft-pubsub-r", old_link="drains"))
     assert violated(check_ideal(roaming, "mft-pubsub-r", old_link="numbered")) == {}
     blinks = network("b1-b2", "b2>b1", "down b1-b2", "up b1-b2", at="b2")
-    wish = Move("wish", "subscribe", subscriber="s1", filter="f1")
-    blinks = replace(blinks, subscribers=(Subscriber("s1", "b2", ()),), moves=(wish, *blinks.moves))
+    wish = ScenarioMove("wish", "subscribe", subscriber="s1", filter="f1")
+    blinks = replace(
+        blinks, subscribers=(ScenarioSubscriber("s1", "b2", ()),), moves=(wish, *blinks.moves)
+    )
     for protocol in ("mft-pubsub", "mft-pubsub-r"):
         assert violated(check_ideal(blinks, protocol))["routing-converged"] == 4
         assert violated(check_ideal(blinks, protocol, short_break="migrates")) == {}

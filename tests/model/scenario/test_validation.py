@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from roamcheck.model.scenario import Free, Move, Scenario, parse_scenario, warnings
+from roamcheck.model.scenario import Free, Scenario, ScenarioMove, parse_scenario, warnings
 from roamcheck.model.scenario.validation import log10_interleavings
 
 EXAMPLE = """\
@@ -106,7 +106,9 @@ def test_scenario_gets_no_warning_for_a_link_that_unscripted_actions_can_create(
 def test_interleaving_count_of_scenario_actions_respects_their_ordering() -> None:
     def orders(*after: tuple[int, ...], **free: int) -> float:
         moves = tuple(
-            Move(str(number), "crash", broker="b", state="durable", after=tuple(map(str, waits)))
+            ScenarioMove(
+                str(number), "crash", broker="b", state="durable", after=tuple(map(str, waits))
+            )
             for number, waits in enumerate(after)
         )
         return 10 ** log10_interleavings(

@@ -11,7 +11,7 @@ import pytest
 from roamcheck import check, load
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdicts.verdict import Holds
-from roamcheck.model.scenario import Move, Publisher, Scenario
+from roamcheck.model.scenario import Scenario, ScenarioMove, ScenarioPublisher
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import REPAIRED
@@ -83,8 +83,10 @@ def with_explicit_waits(scenario: Scenario) -> Scenario:
     for move in scenario.moves:
         if move.when == "quiescent":
             wait = f"wait-{len(dummies)}"
-            dummies.append(Publisher(wait, scenario.leaders[0]))
-            moves.append(Move(wait, "detach", publisher=wait, after=move.after, when="quiescent"))
+            dummies.append(ScenarioPublisher(wait, scenario.leaders[0]))
+            moves.append(
+                ScenarioMove(wait, "detach", publisher=wait, after=move.after, when="quiescent")
+            )
             move = replace(move, after=(wait,), when="any")
         moves.append(move)
     return replace(scenario, moves=tuple(moves), publishers=(*scenario.publishers, *dummies))

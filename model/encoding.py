@@ -72,7 +72,9 @@ def to_data(value: Any) -> JSON:
     if value is None or isinstance(value, bool | str):
         return value
     if isinstance(value, int):
-        return value if value < INFINITE else "∞" if value == INFINITE else f"∞+{value - INFINITE}"
+        if value < INFINITE:
+            return value
+        return "∞" if value == INFINITE else f"∞+{value - INFINITE}"
     if isinstance(value, frozenset):
         return [to_data(item) for item in sorted(value, key=canonical)]
     kind: Any = type(value)
@@ -210,6 +212,7 @@ def _require_table(
     names: tuple[str, ...] | None,
     optional: frozenset[str] = frozenset(),
 ) -> dict[str, object]:
+    """Return `data` if it is a table with the keys `names` (None: any). Raises InvalidMessage."""
     if not isinstance(data, dict):
         raise InvalidMessage(
             path,
@@ -219,19 +222,15 @@ def _require_table(
             if names
             else "a message is a table with its kind and fields",
         )
-    for name in data if names is not None else ():
-        if names is not None and name not in names:
-            raise InvalidMessage(
-                (*path, name),
-                show(data[name]),
-                "unknown key",
-                f"keys are {', '.join(names)}" if names else "there are no fields",
-            )
-    for name in names or ():
+    if names is None:
+        return data
+    hint = f"keys are {', '.join(names)}" if names else "there are no fields"
+    for name in data:
+        if name not in names:
+            raise InvalidMessage((*path, name), show(data[name]), "unknown key", hint)
+    for name in names:
         if name not in data and name not in optional:
-            raise InvalidMessage(
-                path, None, f"{name} is missing", f"keys are {', '.join(names or ())}"
-            )
+            raise InvalidMessage(path, None, f"{name} is missing", hint)
     return data
 
 
@@ -265,6 +264,7 @@ def _parse_field(hint: Any, path: tuple[str, ...], data: object) -> object:
 
 
 def _parse_count(path: tuple[str, ...], data: object) -> int:
+    """Parse a counter, or an infinite hop count such as "∞" or "∞+2"."""
     if isinstance(data, str) and _HOPS.fullmatch(data):
         return INFINITE + int(data[1:] or "0")
     if isinstance(data, bool) or not isinstance(data, int) or not 0 <= data < INFINITE:

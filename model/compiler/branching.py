@@ -1,4 +1,10 @@
-"""Translate an action's outcomes, which name their slots, for steps and for memo tables."""
+"""Run an action once, and present its outcomes as steps or as entries of a memo table.
+
+An action is written against slot *names* and may have several outcomes. Engines use slot *indices*
+and need deterministic steps. `NodeAction.apply` serves `fire`: step k takes outcome k from a cached
+list. `NodeAction.effects` serves the memoizing engines, which take all outcomes at once. Caches are
+keyed by `identity`, because equal values such as 1 and True can be different states.
+"""
 
 from __future__ import annotations
 
@@ -63,6 +69,7 @@ class NodeAction(BranchingAction):
         self.outcomes = lru_cache(OUTCOME_CACHE_SIZE)(outcomes) if limit > 1 else outcomes
 
     def run(self, reads: Iterable[Slot], message: object, values: Sequence[Value]) -> Outcomes:
+        """Call `act` on these slot values. No outcome at all means that a receiver deferred."""
         names = self.layout.names
         wrap = self.layout.wrap_node
         slots = {}
@@ -71,6 +78,7 @@ class NodeAction(BranchingAction):
         return tuple(self.act(slots, message)) or (Disabled(NO_DEFERRAL),)
 
     def outcomes_in(self, context: StepContext) -> Outcomes:
+        """Return the action's outcomes for the input of one of its steps."""
         return self.outcomes(ExactTuple((tuple(context), context.head, *context.values())))
 
     def fairness_keys(self, context: StepContext) -> list[Hashable]:
@@ -92,6 +100,7 @@ class NodeAction(BranchingAction):
         outcomes = self.outcomes_in(context)
         if len(outcomes) > self.limit:
             raise BranchLimitExceeded(len(outcomes), self.name)
+        # A spare step reports why the whole action is disabled, if it is.
         outcome = outcomes[choice if choice < len(outcomes) else 0]
         if isinstance(outcome, Disabled):
             return outcome

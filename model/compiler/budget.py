@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import Any
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL
@@ -32,22 +31,19 @@ class BudgetCost:
     resource: int | str
     after: int | None = None
 
-    def __call__(self, budget: Any) -> NetworkBudget | Disabled:
+    def __call__(self, budget: NetworkBudget) -> NetworkBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
         if isinstance(self.resource, str):
-            n = getattr(budget, self.resource)
-            spent: NetworkBudget = replace(budget, **{self.resource: n - 1})
-            return (
-                spent
-                if n
-                else Disabled(f"the `{self.resource}` budget is not used up", permanent=True)
-            )
+            remaining = getattr(budget, self.resource)
+            if not remaining:
+                return Disabled(f"the `{self.resource}` budget is not used up", permanent=True)
+            return replace(budget, **{self.resource: remaining - 1})
         if self.resource not in budget.moves:
             return Disabled("the move has not happened yet", permanent=True)
         if self.after in budget.moves:
             return Disabled("the previous move in its list has happened")
-        return replace(budget, moves=tuple(n for n in budget.moves if n != self.resource))  # type: ignore[no-any-return]
+        return replace(budget, moves=tuple(n for n in budget.moves if n != self.resource))
 
     def is_independent_of(self, other: BudgetCost) -> bool:
         """Return whether neither cost changes a part of the budget that the other reads."""
-        return not {self.resource} & {other.resource, other.after} and self.after != other.resource
+        return self.resource not in (other.resource, other.after) and self.after != other.resource

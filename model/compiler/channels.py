@@ -61,6 +61,7 @@ def is_ready(item: Any) -> bool:
 
 
 def is_overdue(item: Any) -> bool:
+    """Return whether a queued item's maximum delay has passed."""
     return type(item) is Timed and not item.latest
 
 

@@ -2,6 +2,10 @@
 
 The checker explores every branch of a step, and the simulator picks one. A node that runs in its
 own process executes the same code on a state that contains only that node.
+
+A step changes the slots that it reads in place, and only records what it appends to the others.
+Its result therefore does not depend on the contents of the channels to which it sends, and can be
+memoized. Where a handler has several outcomes, the execution forks.
 """
 
 from __future__ import annotations
@@ -92,8 +96,8 @@ class StepExecution:
             node, self.values[node], event, *arguments, connection=connection or 0
         )
         self.record(node, event, arguments, connection)
-        for remaining, (state, sends) in enumerate(outcomes, 1 - len(outcomes)):
-            branch = self.fork() if remaining else self
+        for number, (state, sends) in enumerate(outcomes, 1):
+            branch = self.fork() if number < len(outcomes) else self  # the last needs no copy
             branch.values[node] = state
             if sends:
                 branch.send(node, sends)
@@ -105,6 +109,7 @@ class StepExecution:
     def record(
         self, node: str, event: str, arguments: tuple[Any, ...], connection: int | None
     ) -> None:
+        """Add a handler call to `events`, preceded by its TCP connection if it has one."""
         if connection is not None:
             self.events.append((node, "connection", (connection,)))
         self.events.append((node, event, arguments))
@@ -137,7 +142,7 @@ class StepExecution:
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
         """Route a handler's messages, notes and link requests."""
-        if {*map(type, sends)} != {tuple}:
+        if {*map(type, sends)} != {tuple}:  # most handlers send only (receiver, message)
             self.request_links(node, [send for send in sends if isinstance(send, DIALS)])
         for send in sends:
             if type(send) is tuple:
@@ -150,7 +155,8 @@ class StepExecution:
             elif isinstance(send, ResetTimer):
                 self.events.append((node, "reset_timer", (send.name,)))
             elif isinstance(send, Raised):
-                self.error, self.sync_queue = self.error or send.error, []
+                self.error = self.error or send.error
+                self.sync_queue = []
             elif not isinstance(send, DIALS):
                 self.transmit(node, *send)
 
@@ -175,9 +181,8 @@ class StepExecution:
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
         for monitor in self.layout.monitors:
             self.append(monitor, ("sent", node, to, message))
-        if (node, to) in self.layout.policy.synchronous and not self.values.get(
-            ("fallen", node, to)
-        ):
+        is_synchronous = (node, to) in self.layout.policy.synchronous
+        if is_synchronous and not self.values.get(("fallen", node, to)):
             if to in self.values:
                 self.sync_queue.append((node, to, message))
             else:  # a receiver that never replies need not be read by the step
@@ -264,13 +269,13 @@ class StepExecution:
             self.send(node, sends)
         for node, other in ends:
             in_flight = self.values.get((node, other), ())
-            self.values[node, other] = (
-                tuple(map(self.layout.after_graceful_close, in_flight)) if is_graceful else ()
-            )
-            for message in (
-                in_flight if self.layout.policy.returns_in_flight and not is_graceful else ()
-            ):
-                self.return_to_sender(node, other, payload(message))
+            if is_graceful:
+                self.values[node, other] = tuple(map(self.layout.after_graceful_close, in_flight))
+                continue
+            self.values[node, other] = ()
+            if self.layout.policy.returns_in_flight:
+                for message in in_flight:
+                    self.return_to_sender(node, other, payload(message))
 
     def crash(self, name: str) -> Iterator[StepExecution]:
         """Stop a node, discard its link requests, and yield each resulting branch."""
@@ -295,7 +300,11 @@ class StepExecution:
         return self.apply_change(change)
 
     def apply_change(self, change: Change) -> Iterator[StepExecution]:
-        """Apply a move's effect, and yield each resulting branch."""
+        """Apply a move's effect, and yield each resulting branch.
+
+        Links go down first; an end that detects this later gets its "fallen" flag. Then nodes are
+        reset and started, new links open, and messages are injected.
+        """
         closed = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
         now, later = self.layout.split_by_detection(closed, change.cuts)
         already_down = [end for end in later if self.values.get(("fallen", *end[::-1]))]

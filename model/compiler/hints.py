@@ -39,7 +39,7 @@ class ReductionHints:
     # Where engines keep memo tables for the next search. Models share it if they differ only in the
     # number of steps per action. None: nothing is kept.
     learned: dict[Any, Any] | None = None
-    symmetry: Any = None  # a `checker.symmetry.canonical.Symmetry`, which an engine must then use
+    symmetry: Any = None  # a `checker.engines.symmetry.canonical.Symmetry`; engines must use it
 
 
 NO_HINTS = ReductionHints()

@@ -40,7 +40,7 @@ class RestartOrigin:
 
 
 def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
-    """Drop the state's `RestartOrigin` (the index of its initial state), which trace digests omit."""
+    """Drop the state's `RestartOrigin`, which trace digests omit."""
     return state[:-1] if state and isinstance(state[-1], RestartOrigin) else state
 
 

@@ -1,4 +1,4 @@
-"""The built-in moves that act on nodes: Tell, Walk, Crash and Restart. Also every move's label."""
+"""The steps that act on nodes: Tell, Walk, Crash, Restart and `actions()`. Also move labels."""
 
 from __future__ import annotations
 
@@ -81,14 +81,17 @@ def move_label(move: Any) -> tuple[str, Arguments]:
         return "partition", (*groups, ("one_way", str(bool(move.one_way))))
     if not isinstance(move, Tell | Walk | Crash | Restart | Heal):
         name = getattr(move, "__name__", "happens")
-        return name + MOVE_SUFFIX * (name in RESERVED_ACTIONS), ()
+        return (name + MOVE_SUFFIX if name in RESERVED_ACTIONS else name), ()
     values = [(field.name, getattr(move, field.name)) for field in fields(move)]
     arguments = tuple((name, stable_str(value)) for name, value in values if value is not None)
     return type(move).__name__.lower(), arguments
 
 
 def action_steps(factory: StepFactory, node: str) -> Iterator[Step]:
-    """Yield the node's "act" steps. Each outcome has its action as the fairness key."""
+    """Yield the optional steps in which a node does one of its `actions()`.
+
+    Each outcome has its action as the fairness key.
+    """
     layout = factory.layout
 
     def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:

@@ -1,4 +1,10 @@
-"""Compile a user-defined network into its steps and initial states."""
+"""Compile a user-defined network into its steps and initial states.
+
+Handlers are opaque Python, so the compiler cannot know how many outcomes they have, whether they
+dial, or whether a move resets a node. It builds the smallest model and lets the search find out: a
+step that needs more raises `RebuildModel`, and the caller compiles again with higher branch limits.
+A network thus pays only for the slots and steps that it uses.
+"""
 
 from __future__ import annotations
 
@@ -168,7 +174,7 @@ class NetworkCompiler(NetworkLayout):
                 yield disabled
             else:
                 yield from (
-                    after.outcome(None, is_urgent) for after in execution.apply_request(change)
+                    after.outcome(is_urgent=is_urgent) for after in execution.apply_request(change)
                 )
 
         @cache

@@ -1,4 +1,8 @@
-"""The slots, handlers and footprints of a user-defined network."""
+"""The slots, handlers and footprints of a user-defined network.
+
+A slot exists only if the network can use it: a channel needs a receiver, and a "fallen" flag a link
+that can break. Footprints may name slots that do not exist; `StepFactory.footprint` skips those.
+"""
 
 from __future__ import annotations
 
@@ -380,6 +384,7 @@ class NetworkLayout(NodeLayout):
             *(to for to, _ in change.tells),
             *change.forgets,
         )
+        # Only the handlers of the `involved` nodes can run, so only they can send.
         extra = self.fault_reads("relink", *pairs, *[(v, u) for u, v in pairs])
         pairs += [channel for channel in self.policy.synchronous if channel[0] in involved]
         flags = [("fallen", *channel) for u, v in pairs for channel in ((u, v), (v, u))]

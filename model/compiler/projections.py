@@ -1,4 +1,8 @@
-"""Project slot values onto what a property function reads; see `Predicate.observed`."""
+"""Project slot values onto what a property function reads; see `Predicate.observed`.
+
+A property usually reads few fields of a node. If its result is memoized by those fields alone, many
+states share one evaluation. Where the analysis cannot tell what it reads, the whole value counts.
+"""
 
 from __future__ import annotations
 
@@ -77,6 +81,7 @@ class PropertyReads:
     def net_projections(
         self, projection: NodeProjection, named: Collection[Slot]
     ) -> dict[Slot, Projection | None] | None:
+        """Return the projections of a function that takes `net`, and the nodes in `named`."""
         compiler = self.compiler
         used = projection.reads.net_attributes
         if used - {"nodes", "links", "down", "under_way"}:

@@ -263,6 +263,7 @@ def make_predicate(
         check,
         reads_lazily=takes_net,
         projections=reads.projections(slots),
+        # A goal is marked by a violation, so its predicate fails where the function holds.
         test=lambda values: (call(bind(values)) is True) == is_goal,
     )
 

@@ -125,7 +125,7 @@ class StepFactory:
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
 
         source = None if serves is None else self.layout.slot.get(serves)
-        if source is not None and kind is StepKind.PROTOCOL:
+        if source is not None and kind is StepKind.PROTOCOL:  # timed mode needs their deadlines
             label = f"{action}({', '.join(value for _, value in arguments)})"
             self.actions.append(Action(label, source, footprint, branching.outcomes))
         for choice in range(limit):
@@ -270,7 +270,8 @@ class StepFactory:
                 yield link_is_down if messages else is_empty
                 return
             for k, message in enumerate(messages):
-                if not k or not is_same(message, messages[k - 1]):
+                # Losing either of two equal neighbours gives the same state.
+                if k == 0 or not is_same(message, messages[k - 1]):
                     rest = messages[:k] + messages[k + 1 :]
                     yield from report_loss(slots, message, {channel: rest}, {})
 
@@ -317,6 +318,7 @@ class StepFactory:
         limit = 1 if self.policy.is_fifo else self.branch_limits.get(DISTINCT_MESSAGES, 1)
         reads, appends = accesses
 
+        narrowed = self.footprint((reads, [*appends, channel]))
         for_message = memoize(lambda message: replace(narrowed, message=message))
         is_empty = Disabled(nonempty_guard(channel))
         too_few = [
@@ -344,7 +346,6 @@ class StepFactory:
             return [picked] if isinstance(picked, Disabled) else act(slots, picked.message)
 
         shared_key = None if self.effect_cache is None else f"{action}{channel}"
-        narrowed = self.footprint((reads, [*appends, channel]))
         accesses = [*reads, channel], [*appends, channel]
         for number in range(limit):
             ends = (("from", channel[0]), ("to", channel[1]), ("which", str(number + 1)))

@@ -93,6 +93,7 @@ class UntimedTimeouts:
         return self.factory.with_dynamic_footprint(steps, self.node, self.dynamic_footprint)
 
     def accesses(self, *timers: str) -> Accesses:
+        """Return the accesses of a timeout, with the channels of the peers that `timers` name."""
         channels = [end for peer, ends in self.channels.items() if peer in timers for end in ends]
         observed = self.layout.fault_reads("observe", *channels)
         return [*self.reads, *channels, *observed], self.appends
@@ -104,6 +105,7 @@ class UntimedTimeouts:
         return replace(self.factory.footprint(self.accesses(*peers)), emptiness_only=tested)
 
     def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
+        """Return the footprint that reads only the channels of peers with an active timer."""
         if timers := self.timers(state):
             return self.cached_footprint(*filter(timers.__contains__, self.channels))
         return self.no_timer(state)
@@ -112,6 +114,7 @@ class UntimedTimeouts:
         return Disabled(f"{self.node} {'has an active timer' if state.up else 'is running'}")
 
     def is_busy(self, slots: SlotValues, timer: str) -> bool:
+        """Return whether the timer names a peer with a message in flight, and report it if so."""
         channels = self.channels.get(timer)
         if not channels or not any(map(self.layout.begin_step(slots).has_traffic, channels)):
             return False

@@ -1,4 +1,4 @@
-"""Validate the arguments of `Network` and `Change`."""
+"""Validate the arguments of `Network` and `Change`, including faults, transport and time."""
 
 from __future__ import annotations
 
@@ -51,16 +51,14 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
                 f"{kind.__name__} is mutable; declare it with @dataclass(frozen=True), or derive"
                 " it from roamcheck.Node"
             )
-        for problem in class_errors(kind):
-            raise ModelError(problem)
+        raise_first(class_errors(kind))
         if not any(callable(getattr(kind, method, None)) for method in (*METHODS, "act")):
             raise ModelError(
                 f"{kind.__name__} is not a node: it defines none of {', '.join(METHODS)}"
             )
     for name, node in frozen:
         require_hashable(node, name)
-        for problem in uncalled_handlers(node):
-            raise ModelError(problem)
+        raise_first(uncalled_handlers(node))
     for keyword in ("links", "at_once"):
         for pair in getattr(net, keyword) or ():
             if isinstance(pair, str) or not isinstance(pair, Collection) or len(pair) != 2:
@@ -70,6 +68,12 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
             for name in pair:
                 require_node(name, names, f"{pair!r} in {keyword}")
     return initial_nodes
+
+
+def raise_first(problems: Iterable[str]) -> None:
+    """Raise ModelError for the first problem, if there is one."""
+    if (problem := next(iter(problems), None)) is not None:
+        raise ModelError(problem)
 
 
 def require_node(name: object, nodes: Collection[str], where: str) -> None:
@@ -127,8 +131,7 @@ def validate_keywords(net: Network) -> None:
             "nodes must be a mapping like {'a': A(), 'b': B()}, or a list of such mappings"
         )
     names = [*map(str, next(iter(initial_nodes), ()))]
-    for problem in fault_option_errors(net, names):
-        raise ModelError(problem)
+    raise_first(fault_option_errors(net, names))
     validate_groups(net.symmetric, names)
 
 
@@ -185,6 +188,7 @@ def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
 
 
 def is_budget(value: object) -> bool:
+    """Return whether the value is a non-negative integer or ALL."""
     return (isinstance(value, int) and not isinstance(value, bool) and value >= 0) or value == ALL
 
 
@@ -212,6 +216,7 @@ def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
 
 
 def unknown_nodes(where: object, names: Collection[object], nodes: Collection[str]) -> list[str]:
+    """Return an error for each name that is not a node."""
     unknown = [name for name in names if not isinstance(name, str) or name not in nodes]
     return [f"{where}: there is no node {name!r}, only {', '.join(nodes)}" for name in unknown]
 
@@ -227,6 +232,7 @@ def partition_errors(move: Partition, nodes: Collection[str]) -> Iterator[str]:
 
 
 def combination_errors(net: Network) -> Iterator[str]:
+    """Yield an error for each pair of options that cannot be used together."""
     moves = net.all_moves()
     if net.transport == "tcp":
         reliable = "a connection delivers each message once and in order; use disconnects"

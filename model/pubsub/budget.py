@@ -80,28 +80,22 @@ class MoveCost:
                 f"{self.stops_roaming} is on a free client move", permanent=is_exhausted
             )
         if self.starts_roaming or self.stops_roaming:
-            roaming = {*budget.roaming, SubscriberId(self.starts_roaming)} - {
-                self.stops_roaming,
-                "",
-            }
+            roaming = {*budget.roaming, SubscriberId(self.starts_roaming)}
+            roaming -= {self.stops_roaming, ""}  # an unused field is ""
             budget = replace(budget, roaming=tuple(sorted(roaming)))
         return budget
 
     @property
     def writes(self) -> set[tuple[str, str]]:
         """The parts of the budget that this cost changes."""
-        parts = {("move", self.move), ("free", self.free_budget)}
-        return {
-            part
-            for part in parts | {("roams", self.starts_roaming or self.stops_roaming)}
-            if part[1]
-        }
+        roamer = self.starts_roaming or self.stops_roaming
+        parts = (("move", self.move), ("free", self.free_budget), ("roams", roamer))
+        return {(kind, name) for kind, name in parts if name}
 
     def is_independent_of(self, other: MoveCost) -> bool:
         """Return whether neither cost changes a part of the budget that the other reads."""
-        own_reads, other_reads = (
-            {("move", before) for before in cost.after} for cost in (self, other)
-        )
+        own_reads = {("move", before) for before in self.after}
+        other_reads = {("move", before) for before in other.after}
         return not (self.writes & (other.writes | other_reads) or other.writes & own_reads)
 
 

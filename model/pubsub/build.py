@@ -239,9 +239,10 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
                 execution.return_to_sender(u, v, head)
             yield from (after.outcome() for after in execution.deliver_synchronous())
 
-    reads, appends = (
-        world.handler_accesses(u) if is_reported else ([*channel] if world.framed else [], [])
-    )
+    reads: list[SlotName] = [u, v] if world.framed else []  # either end's timer may be armed
+    appends: list[SlotName] = []
+    if is_reported:
+        reads, appends = world.handler_accesses(u)
     accesses = [("fallen", *channel), *reads], [("back", *channel), *appends]
     ends = (("from", u), ("to", v))
     cost = MoveCost(free_budget="losses")

@@ -28,9 +28,7 @@ class HeartbeatOverlay(Overlay):
 
     radio: tuple[Link, ...] = ()  # the pairs that are in radio range
     members: tuple[Member, ...] = ()
-    air: tuple[
-        tuple[RadioChannel, tuple[Heartbeat, ...]], ...
-    ] = ()  # Heartbeats in flight, in FIFO order.
+    air: tuple[tuple[RadioChannel, tuple[Heartbeat, ...]], ...] = ()  # in flight, in FIFO order
     late: tuple[tuple[RadioChannel, Heartbeat], ...] = ()  # delayed; may arrive at any later time
     misses: int = 1  # rounds without a heartbeat, before a broker stands as leader
     half: bool = False  # reading next-hop = patient: the second half of the round has begun
@@ -90,7 +88,7 @@ class HeartbeatOverlay(Overlay):
 
     def without_head(self, channel: RadioChannel) -> HeartbeatOverlay:
         """Return the overlay without the first heartbeat on a channel."""
-        air = ((other, beats[other == channel :]) for other, beats in self.air)
+        air = ((other, beats[1:] if other == channel else beats) for other, beats in self.air)
         return replace(self, air=tuple([(other, beats) for other, beats in air if beats]))
 
     def with_radio(self, pairs: tuple[Link, ...]) -> HeartbeatOverlay:

@@ -37,6 +37,7 @@ def measures(world: World) -> tuple[Measure, ...]:
 def _summed(
     world: World, measure: Callable[[View, Subscriber], int]
 ) -> Callable[[tuple[Value, ...]], float]:
+    """Return the sum over subscribers, as a function of (overlay, *brokers, *subscribers)."""
     names: tuple[BrokerId, ...] = tuple(world.broker)
 
     def value(values: tuple[Value, ...]) -> float:

@@ -27,7 +27,7 @@ from .world import World
 def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
     """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
     for move in world.scenario.moves:
-        attaching = move.subscriber or "" if move.do == "attach" else ""
+        attaching = (move.subscriber or "") if move.do == "attach" else ""
         action = listed_action(world, move)
         arguments = (*action.arguments, ("move", move.id))
         cost = MoveCost(move.id, move.after, stops_roaming=attaching)
@@ -317,10 +317,12 @@ def turn(world: World, b: BrokerId) -> ScenarioAction:
         if b not in turns:
             return reason
         return Change(
-            follows=((b, turns[b], overlay.parent(b)),) * migrates, ground=overlay.after_turn(b)
+            follows=((b, turns[b], overlay.parent(b)),) if migrates else (),
+            ground=overlay.after_turn(b),
         )
 
-    max_change = Change(follows=((b, b, None),) * migrates) if may_merge(world.scenario) else None
+    follows = ((b, b, None),) if migrates else ()
+    max_change = Change(follows=follows) if may_merge(world.scenario) else None
     return ScenarioAction(
         action="turn",
         arguments=(("broker", b),),

@@ -96,16 +96,13 @@ class Overlay:
     def without_link(self, u: BrokerId, v: BrokerId) -> Overlay:
         """Return the overlay without this link. Re-rooting paths that cross it are cut there."""
         removed = link(u, v)
+        orphans = [b for b, other in ((u, v), (v, u)) if self.parent(b) == other]
         turning = (tuple(_prefix_before_link(path, removed)) for path in self.turning)
         return replace(
             self,
             links=tuple(pair for pair in self.links if pair != removed),
             turning=tuple(path for path in turning if len(path) > 1),
-            tops=tuple(
-                sorted(
-                    {*self.tops, *(b for b, other in ((u, v), (v, u)) if self.parent(b) == other)}
-                )
-            ),
+            tops=tuple(sorted({*self.tops, *orphans})),
         )
 
     def after_migration(self, b: BrokerId, to: BrokerId) -> Overlay:
@@ -205,6 +202,7 @@ def _towards(links: tuple[Link, ...], b: BrokerId, home: BrokerId) -> BrokerId:
 
 @lru_cache(maxsize=4096)
 def _distances(links: tuple[Link, ...], start: BrokerId) -> dict[BrokerId, int]:
+    """Return the hops from `start` to each broker of its component, by breadth-first search."""
     distance = {start: 0}
     queue = deque([start])
     while queue:

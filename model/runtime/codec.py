@@ -80,6 +80,7 @@ class MessageCodec:
         return self.encoded_instance(value)
 
     def encode_instance(self, value: Any) -> dict[str, Any]:
+        """Encode an object by the first decomposition that rebuilds it exactly."""
         kind = type(value)
         name = self.names.get(id(kind))
         module = kind.__module__.partition(".")[0]
@@ -113,6 +114,7 @@ class MessageCodec:
             raise ValueError(f"invalid value of kind {name!r}: {error}") from None
 
     def resolve(self, name: str) -> Any:
+        """Return the class or constant with this name. Raises ValueError."""
         module, _, member = name.partition(".")
         kind = getattr(import_module(module), member, None) if module in VALUE_MODULES else None
         if isinstance(kind, type):
@@ -173,6 +175,7 @@ def rebuilds(value: Any, parts: Mapping[str, Any]) -> bool:
 
 
 def is_value_type(kind: Any) -> bool:
+    """Return whether instances compare by value, not by address."""
     return issubclass(kind, Enum) or kind.__eq__ is not object.__eq__
 
 

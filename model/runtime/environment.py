@@ -88,9 +88,11 @@ class Environment:
 
     def undo(self, move: RuntimeMove) -> None:
         """Refund the latest occurrence of a move that a node has deferred."""
-        history, self.history, self.budget = self.history, [], self.initial_budget
+        history = self.history
+        self.history = []
+        self.budget = self.initial_budget
         del history[max(index for index, other in enumerate(history) if other is move)]
-        for other in history:
+        for other in history:  # costs have no inverse, so pay the others again
             self.record(other)
 
     def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:

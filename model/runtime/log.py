@@ -66,7 +66,7 @@ def log_line(
 
     `move_action` names the move that the node performs, and is empty for other steps.
     """
-    last = {}
+    last = {}  # by handler, the arguments of its last call
     connections = {}
     number = None
     for target, event, arguments in events:
@@ -75,7 +75,9 @@ def log_line(
         if event == "connection":  # of the handler call that follows
             (number,) = arguments
         else:
-            last[event], connections[event], number = arguments, number, None
+            last[event] = arguments
+            connections[event] = number
+            number = None
     if not last:
         return None
     line = describe_calls(last, state, move_action, encode)

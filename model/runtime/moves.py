@@ -133,8 +133,10 @@ def network_runtime_move(
 
     def effect(links: frozenset[str] | None) -> Any:
         """Return the move's effect or why it is disabled. `links` is None for a crashed node."""
-        if isinstance(move, Restart) == (links is not None):
-            return f"{actor} is {'up' if links is not None else 'down'}"
+        is_up = links is not None
+        needs_up = not isinstance(move, Restart)
+        if is_up != needs_up:
+            return f"{actor} is {'up' if is_up else 'down'}"
         if isinstance(move, Crash | Restart):
             return move
         assert links is not None

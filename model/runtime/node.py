@@ -31,6 +31,10 @@ class StepOutput(NamedTuple):
     has_restarted: bool = False
 
 
+def empty_output() -> StepOutput:
+    return StepOutput(sends={}, undelivered=[], link_requests=[], line=None)
+
+
 class LocalTcpExecution(StepExecution):
     """One node's share of a `TcpExecution`. Its sockets hold what the model keeps in slots."""
 
@@ -100,10 +104,12 @@ class NodeRunner:
     ) -> StepOutput | None:
         """Call a handler and commit the chosen outcome. Return None if it defers the event."""
         if not self.state.up:  # a crashed node drops it
-            return StepOutput(sends={}, undelivered=[], link_requests=[], line=None)
+            return empty_output()
         execution = self.begin_step({})
         branches = [*execution.call_branching(self.name, event, *arguments, connection=connection)]
-        return self.commit(choose(branches) if branches[1:] else branches[0]) if branches else None
+        if not branches:
+            return None
+        return self.commit(choose(branches) if len(branches) > 1 else branches[0])
 
     def fire_timer(self, choose: Choose, name: str) -> StepOutput | None:
         """Fire a timer. Return None if it is deferred or, without `latency`, has no effect."""
@@ -120,11 +126,7 @@ class NodeRunner:
         if not effective:
             return None
         execution = choose(branches)
-        return (
-            self.commit(execution)
-            if execution in effective
-            else StepOutput(sends={}, undelivered=[], link_requests=[], line=None)
-        )
+        return self.commit(execution) if execution in effective else empty_output()
 
     def detect_disconnect(self, other: str, in_flight: Sequence[Any]) -> StepOutput:
         """Handle the loss of the link to `other`, on which these messages were in flight."""

@@ -58,6 +58,7 @@ class ObjectCodec(MessageCodec):
             self.is_in_message = False
 
     def encode_part(self, value: Any) -> Any:
+        """Encode a value. A mutable object that recurs gets an `$id`, to which `$same` refers."""
         if isinstance(value, Packet):
             return self.encode(value.unpack())
         if id(value) in self.names or not is_fillable(type(value)):
@@ -93,6 +94,7 @@ class ObjectCodec(MessageCodec):
         return {TYPE if "kind" in parts else "kind": self.names[id(kind)], **parts}
 
     def decode_part(self, data: Any) -> Any:
+        """Decode a value. An object is registered before it is filled, so cycles resolve."""
         if not isinstance(data, dict) or "$ref" in data:
             return super().decode(data)
         if "$same" in data:
@@ -133,6 +135,7 @@ def is_fillable(kind: Any) -> bool:
 
 
 def empty_instance(kind: Any) -> Any:
+    """Allocate an instance without running any of the user's code."""
     base = next(base for base in kind.__mro__ if is_standard(base) and "__new__" in vars(base))
     return base.__new__(kind)
 

@@ -12,13 +12,13 @@ readings = "amended"
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Any, Final
+from typing import Final
 
 from roamcheck.nodes.quoting import show
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.readings import NAMED_SETS
 
-from .data import Expectation, Expected
+from .data import JSON, Expectation, Expected
 from .tables import FieldError, KeyPath, Table, choices_hint
 
 HOLDS: Final = "holds"
@@ -88,20 +88,19 @@ def check_expectations(
             )
 
 
-def expectations_data(expect: tuple[Expectation, ...]) -> list[Any]:
+def expectations_data(expect: tuple[Expectation, ...]) -> list[JSON]:
     """Serialize expectations to the tables that `read_expectations` accepts."""
-    return [
-        {
-            **({"protocol": expectation.protocol} if expectation.protocol is not None else {}),
-            **({"readings": expectation.readings} if expectation.readings is not None else {}),
-            **{
-                e.property: {WITHIN: e.within}
-                if e.within is not None
-                else VIOLATED
-                if e.violated
-                else HOLDS
-                for e in expectation.properties
-            },
-        }
-        for expectation in expect
-    ]
+    tables: list[JSON] = []
+    for expectation in expect:
+        table: dict[str, JSON] = {}
+        if expectation.protocol is not None:
+            table["protocol"] = expectation.protocol
+        if expectation.readings is not None:
+            table["readings"] = expectation.readings
+        for expected in expectation.properties:
+            if expected.within is not None:
+                table[expected.property] = {WITHIN: expected.within}
+            else:
+                table[expected.property] = VIOLATED if expected.violated else HOLDS
+        tables.append(table)
+    return tables

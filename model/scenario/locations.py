@@ -41,12 +41,9 @@ def to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> 
     depth = HEADER_DEPTH.get(str(path[0]), 0) if path else 0
     depth = depth if len(path) > depth or (len(path) == depth and problem.actual is None) else 0
     section, keys = format_path(path[:depth]), format_path(path[depth:])
-    label = " ".join(
-        filter(
-            None,
-            (f"[{section}]" if section else "", " = ".join(filter(None, (keys, problem.actual)))),
-        )
-    )
+    header = f"[{section}]" if section else ""
+    assignment = " = ".join(filter(None, (keys, problem.actual)))
+    label = " ".join(filter(None, (header, assignment)))
     return ScenarioError(
         where,
         _find_line(text, problem.path),
@@ -64,11 +61,8 @@ def _find_line(text: str, path: KeyPath) -> int | None:
     seen: Counter[KeyPath] = Counter()  # [[headers]]
     header: KeyPath = ()
     quotes: str | None = None  # the delimiter of the open multi-line string
-    for number, line in enumerate(text.split("\n"), 1):
-        line, opens = (
-            line.strip(),
-            None if quotes else next((q for q in ('"""', "'''") if line.count(q) % 2), None),
-        )
+    for number, line in enumerate(map(str.strip, text.split("\n")), 1):
+        opens = None if quotes else next((q for q in ('"""', "'''") if line.count(q) % 2), None)
         if quotes:
             quotes = None if line.count(quotes) % 2 else quotes
         elif line.startswith("[") and "," not in line.partition("]")[0]:

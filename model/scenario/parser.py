@@ -224,6 +224,7 @@ _RADIO_HINT = (
 
 
 def _read_overlay(data: object) -> Heartbeats | None:
+    """Parse `[overlay]`. Return None for the abstract overlay, which has no settings."""
     table = Table(("overlay",), data, _KEYS["overlay"])
     if table.data:
         table.require("kind", 'add kind = "heartbeat" for an overlay maintained by heartbeats')
@@ -270,6 +271,7 @@ def _read_event(table: Table) -> ScenarioEvent:
 
 
 def _read_move(table: Table) -> ScenarioMove:
+    """Parse one `[[moves]]` table, whose `do` decides which other keys it needs."""
     do = table.choice("do", tuple(MOVES))
     required = MOVES[do]
     if "client" in required:

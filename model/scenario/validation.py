@@ -46,15 +46,17 @@ def _check_registry(
             "no such protocol",
             choices_hint("protocols", protocols, scenario.protocol),
         )
-    for name, value in scenario.readings if readings is not None else ():
-        if readings is not None and name not in readings:
+    if readings is None:
+        return
+    for name, value in scenario.readings:
+        if name not in readings:
             raise FieldError(
                 ("readings", name),
                 show(value),
                 "no such reading",
                 choices_hint("readings", readings, name),
             )
-        if readings is not None and value not in readings[name]:
+        if value not in readings[name]:
             raise FieldError(
                 ("readings", name),
                 show(value),
@@ -254,7 +256,7 @@ def _check_order(scenario: Scenario) -> None:
                 hint,
             )
     _, blocked = _topological_order(scenario.moves)
-    if blocked:
+    if blocked:  # each blocked move waits for another one, so following them finds a cycle
         current = min(blocked)
         visited = dict[str, int]()
         while current not in visited:
@@ -302,6 +304,7 @@ def warnings(scenario: Scenario) -> tuple[str, ...]:
 
 
 def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield a warning for the filters and events that can play no part in a run."""
     if len(scenario.filters) * len(scenario.events) > 1_000_000:
         yield (
             f"{len(scenario.filters)} filters and {len(scenario.events)} events: too many to"
@@ -353,6 +356,7 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
 
 
 def _move_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield a warning for each move on a link that can never exist."""
     links = {frozenset(link) for link in scenario.links} | {
         frozenset((m.broker, m.to))
         for m in scenario.moves

@@ -51,6 +51,7 @@ class TcpExecution(StepExecution):
         return None
 
     def link(self, node: str, other: str) -> None:
+        """Open a live connection, with the lowest number that no ended one still uses."""
         super().link(node, other)
         used = {ended.number: ended for ended in self.values["ended", other, node]}
         # None of them is the newest any more, so their age no longer tells states apart.
@@ -61,6 +62,11 @@ class TcpExecution(StepExecution):
         return self.apply_change(change, is_graceful=True)
 
     def apply_change(self, change: Change, is_graceful: bool = False) -> Iterator[StepExecution]:
+        """End the change's connections, then open its new ones. Yield each resulting branch.
+
+        A node that leaves gets `link_down` now, and its peer in a later step. Unless `is_graceful`,
+        any prefix of the messages in flight may survive.
+        """
         left = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
         numbers = [self.connection(*end) for end in left]
         ending = [end for end in left if self.is_live(*end)]
@@ -76,6 +82,7 @@ class TcpExecution(StepExecution):
             yield from branch.open_and_inject(change, left)
 
     def crash(self, name: str) -> Iterator[StepExecution]:
+        """End all of a node's connections, then stop it."""
         peers = [other for other in self.layout.nodes if ("live", name, other) in self.values]
         ending = [(name, other) for other in peers if self.is_live(name, other)]
         for other in peers:

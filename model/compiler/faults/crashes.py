@@ -18,6 +18,7 @@ REMAINING = ("crashes",)  # a tuple: one total, or one number for each named nod
 
 
 def recovering(node: str) -> SlotName:
+    """Return the slot that says whether the node has crashed under the budget."""
     return "recovering", node, ""
 
 
@@ -30,11 +31,12 @@ class Crashes(Fault):
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         budgets = net.crashes if isinstance(net.crashes, Mapping) else {"": net.crashes}
         counts = " and ".join(
-            at_most(count, "crash", "crashes") + (node and f" of {node}")
+            at_most(count, "crash", "crashes") + (f" of {node}" if node else "")
             for node, count in sorted(budgets.items())
             if count
         )
-        return f"{counts}, {'each ' * (sum(budgets.values()) > 1)}followed by a restart"
+        each = "each " if sum(budgets.values()) > 1 else ""
+        return f"{counts}, {each}followed by a restart"
 
     def accounts(self) -> dict[str, int]:
         """Return the nodes that may crash, each with its position in REMAINING."""
@@ -66,10 +68,12 @@ class Crashes(Fault):
     def crash(
         self, factory: StepFactory, node: str, account: int, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
+        """Crash a node, and charge the position `account` of the remaining budget."""
         if not slots[REMAINING][account]:
             return iter([used_up("crashes")])
-        remaining = tuple(count - (n == account) for n, count in enumerate(slots[REMAINING]))
-        charged = {**slots, REMAINING: remaining, recovering(node): True}
+        remaining = list(slots[REMAINING])
+        remaining[account] -= 1
+        charged = {**slots, REMAINING: tuple(remaining), recovering(node): True}
         return move_outcomes(factory, Crash(node), charged)
 
     def restart(

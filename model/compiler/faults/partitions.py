@@ -46,6 +46,7 @@ class Partitions(Fault):
         return sorted({flag for move in (*scripted, *self.splits) for flag in self.flags_of(move)})
 
     def flags_of(self, move: Partition) -> list[SlotName]:
+        """Return the slots of the directions that a partition blocks."""
         peers = self.layout.possible_peers
         return [("blocked", u, v) for u, v in move.directions() if v in peers[u]]
 
@@ -83,10 +84,13 @@ def block(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabl
         yield Disabled("the previous partition has healed")
     else:
         flags = {name: value | cause for name, value in slots.items() if name != STATUS}
-        yield Outcome({**flags, STATUS: (remaining - (cause == BY_BUDGET), causes | cause)}, {})
+        if cause == BY_BUDGET:
+            remaining -= 1
+        yield Outcome({**flags, STATUS: (remaining, causes | cause)}, {})
 
 
 def heal(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+    """Clear one cause from every blocked direction. Another cause may still block it."""
     remaining, causes = slots[STATUS]
     if causes & cause:
         flags = {name: value & ~cause for name, value in slots.items() if name != STATUS}

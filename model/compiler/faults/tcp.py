@@ -78,6 +78,7 @@ class Tcp(Fault):
     def time_out(
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
+        """End the connection between two nodes if a partition blocks either direction."""
         if slots.get(("blocked", a, b)) or slots.get(("blocked", b, a)):
             return cut_outcomes(self.layout, a, b, slots)
         return iter([Disabled(f"a partition separates {a} and {b}")])

@@ -99,6 +99,7 @@ class Time(Fault):
     # ---- starting and ageing counters ------------------------------------------------------------
 
     def append_function(self, name: SlotName, inner: Append) -> Append:
+        """Return a function that also ages the slot on TICK, and gives new items counters."""
         if name not in self.timed_slots:
             return inner
         is_channel = name in self.layout.channels
@@ -130,6 +131,7 @@ class Time(Fault):
         return after.with_clocks(clocks)
 
     def finish(self, execution: StepExecution) -> None:
+        """Update each node's clocks, and discard the messages that a failed link has lost."""
         values = execution.values
         for name, value in [*values.items()]:
             if isinstance(name, str):
@@ -190,6 +192,7 @@ def deadline(action: Action) -> Guard:
 
 
 def has_overdue_item(value: Any) -> bool:
+    """Return whether a timer, message or request in this slot has reached its deadline."""
     if isinstance(value, NodeState):
         return any(not latest for _, _, latest in value.clocks)
     return any(

@@ -36,7 +36,9 @@ class TimerResets(Fault):
     def with_timers(
         self, node: str, before: NodeState, after: NodeState, events: Collection[Event]
     ) -> NodeState:
-        if bits := {*before.clocks} ^ {key for owner, _, key in events if owner == node}:
+        """Return `after` with the bit of each reset timer flipped. Stopped timers lose theirs."""
+        flipped = {key for owner, _, key in events if owner == node}
+        if bits := set(before.clocks) ^ flipped:
             running = self.layout.timers(before).keys() & self.layout.timers(after).keys()
             bits = {key for key in bits if key[0] in running}
         return after.with_clocks(tuple(sorted(bits)))

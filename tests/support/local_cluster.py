@@ -35,7 +35,7 @@ def parse_results(batches: Iterable[Any]) -> list[Any]:
 
 
 class LocalCluster:
-    """An in-process stand-in for `Cluster`. Calls `before_level` with each level's job."""
+    """An in-process stand-in for `SparkCluster`. Calls `before_level` with each level's job."""
 
     def __init__(
         self, partitions: int, before_level: Callable[[LevelJob], None] = lambda job: None

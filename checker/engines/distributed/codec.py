@@ -1,17 +1,21 @@
-"""Serializes slot values as tagged JSON. Decoding calls no constructor of the model.
+"""Sends slot values between processes as frozen forms (see `nodes/values/forms.py`).
 
-The encoding is canonical: it depends neither on the process nor on the hash seed.
+Processes compare values by their bytes, so these must agree with `identity` in both directions.
 
-    [type, part, ...]                        a tuple, frozenset, dataclass, enum or library value
-    {"symbol": name}                         a class, function or sentinel
-    {"type": ..., "content": ..., "attributes": ...}    any other object
+* The same state gets the same bytes. `freeze` cannot provide that, because it records which parts
+  an object shares, the order of its attributes and its cached properties. So the form of a value is
+  a tree: one term without links, with sorted sets and attributes.
+* Different states get different bytes, because a value is sent only if its bytes thaw to the same
+  state. Any other value is refused.
+
+Thawing calls no constructor of the model, and no function that the bytes name.
 """
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Collection
-from dataclasses import fields, is_dataclass
+import marshal
+from collections.abc import Collection, Iterable
+from dataclasses import is_dataclass
 from enum import Enum, Flag
 from typing import Any
 
@@ -19,28 +23,18 @@ from roamcheck.checker.engines.compiled.tables.content_keys import Fingerprints,
 from roamcheck.model.interface import Value
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values.identity import ExactTuple, attributes, is_same, is_standard
-from roamcheck.nodes.values.set_order import SetView
+from roamcheck.nodes.values import forms
+from roamcheck.nodes.values.class_layout import ClassLayout, class_layout, package
+from roamcheck.nodes.values.forms import ATOMS, Record, Term, UnsupportedState, form_bytes
+from roamcheck.nodes.values.identity import SCALARS, attributes, is_same, is_standard
 from roamcheck.nodes.values.snapshot import Digested
+from roamcheck.nodes.values.thawing import Thawer
 
 from .symbols import SymbolTable, is_symbol
 
-JSON_SCALARS = (type(None), bool, int, float, str)
-ALIASES: dict[type, type] = {ExactTuple: tuple, SetView: frozenset}
-# Their values are rebuilt by calling the class, which has no side effects.
+DIGESTED = "digested"  # tags the term of a class node or a mutable message
+# Their classes are called to rebuild a value, which has no side effects.
 VALUE_MODULES = ("decimal", "fractions", "datetime", "ipaddress", "pathlib", "uuid")
-# By built-in base class: the data from which it rebuilds its part of an instance.
-CONTENTS: dict[Any, Callable[[Any], Any]] = {
-    tuple: lambda value: (*tuple.__iter__(value),),
-    frozenset: lambda value: frozenset(frozenset.__iter__(value)),
-    str: str.__str__,
-    int: int.__int__,
-    float: float.__float__,
-    bytes: tuple,
-    list: tuple,
-    set: frozenset,
-    dict: lambda value: (*dict.items(value),),
-}
 MAX_SHOWN = 120  # characters of a value in an error message
 
 
@@ -55,14 +49,14 @@ class ValueCodec:
         self.symbols = SymbolTable(root, {*modules, *VALUE_MODULES})
 
     def serialize(self, value: Value) -> bytes:
-        """Return the value's encoding. Raises ModelError unless it decodes to the same state."""
+        """Return the value's bytes. Raises ModelError unless they thaw to the same state."""
         try:
-            data = json.dumps(self.encode(value), separators=(",", ":")).encode()
+            data = form_bytes(self.term(value))
             if is_same(self.deserialize(data), value):
                 return data
         except ModelError:  # it has a more specific reason
             raise
-        except (TypeError, ValueError, RecursionError, CorruptDataError):
+        except (TypeError, ValueError, RecursionError, UnsupportedState, CorruptDataError):
             pass
         shown = repr(value.node if isinstance(value, NodeState) else value)[:MAX_SHOWN]
         raise ModelError(
@@ -73,59 +67,96 @@ class ValueCodec:
     def deserialize(self, data: bytes) -> Value:
         """Invert `serialize`. Raises CorruptDataError."""
         try:
-            value: Value = self.decode(json.loads(data))
+            value: Value = ValueThawer(marshal.loads(data), self).run()
             return value
         except Exception as error:  # corrupt bytes can raise anything
             raise CorruptDataError(f"cannot deserialize a state value: {error}") from None
 
-    def encode(self, value: Any, is_node: bool = False) -> Any:
-        """Convert a value to JSON data. The address of a node is not part of the state."""
-        cls: Any = ALIASES.get(type(value), type(value))
-        if cls in JSON_SCALARS:
+    def term(self, value: Any) -> Term:
+        """Return the term of a value, which depends neither on sharing nor on the hash seed."""
+        kind: type = type(value)
+        if kind in ATOMS:
             return value
-        if isinstance(value, Digested):  # identifies it; `SnapshotCodec` also stores its content
-            return {"digest": value.digest}
-        name = self.symbols.name(cls)
-        if cls is tuple:
-            return [name, *map(self.encode, value)]
-        if cls is frozenset:
-            return [name, *sorted(map(self.encode, frozenset.__iter__(value)), key=repr)]
+        if kind is bool:
+            return forms.BOOL, int(value)
+        if kind is float:
+            return forms.FLOAT, forms.DOUBLE.pack(value)
+        if kind is tuple or class_layout(kind).kind is tuple:
+            return forms.TUPLE, tuple(map(self.term, value))
+        if isinstance(value, Digested):
+            return DIGESTED, value.digest, self.digested_content(value)
         if isinstance(value, Enum):
-            return [name, value._value_ if isinstance(value, Flag) else value._name_]
-        if is_symbol(value) and not is_node:
-            return {"symbol": self.symbols.name(value)}
-        if is_library_value(cls):
-            return [name, *map(self.encode, constructor_arguments(value))]
-        stored, base = attributes(value), builtin_base(cls)
-        if base is tuple and not stored:
-            return [name, *map(self.encode, tuple.__iter__(value))]
-        parts = {key: self.encode(stored[key], cls is NodeState) for key in sorted(stored)}
-        if base is object and is_dataclass(cls) and {*parts} == {f.name for f in fields(cls)}:
-            return [name, *(parts[field.name] for field in fields(cls))]
-        content = [] if base is object else [self.encode(CONTENTS[base](value))]
-        return {"type": name, "content": content, "attributes": parts}
+            member = value._value_ if isinstance(value, Flag) else value._name_
+            return forms.ENUM, self.symbols.name(kind), member
+        if is_symbol(value):
+            return forms.REFERENCE, self.symbols.name(value)
+        return self.record(value)
 
-    def decode(self, data: Any) -> Any:
-        """Invert `encode`. Bad data may raise anything."""
-        if isinstance(data, dict):
-            if "symbol" in data:
-                return self.symbols.resolve(data["symbol"])
-            stored = {name: self.decode(part) for name, part in data["attributes"].items()}
-            content = [*map(self.decode, data["content"])]
-            return instantiate(self.symbols.resolve(data["type"]), content, stored)
-        if not isinstance(data, list):
-            return data
-        cls, parts = self.symbols.resolve(data[0]), [*map(self.decode, data[1:])]
-        if issubclass(cls, Enum):
-            return cls(*parts) if issubclass(cls, Flag) else cls[parts[0]]
-        if issubclass(cls, tuple):
-            return tuple.__new__(cls, parts)
-        if cls is frozenset:
-            return frozenset(parts)
-        if is_library_value(cls):
-            return cls(*parts)
-        names = [field.name for field in fields(cls)] if is_dataclass(cls) else []
-        return instantiate(cls, [], dict(zip(names, parts, strict=True)))
+    def record(self, value: object) -> Record:
+        """Return the term that copies an object: its built-in content and its attributes."""
+        kind: type = type(value)
+        layout = class_layout(kind)
+        adapter = layout.adapter
+        # Reading other objects may fail, and `ValueThawer` refuses them anyway.
+        parts = adapter.read(value) if adapter.read and is_plain_data(layout) else ()
+        content = [*map(self.term, parts)]
+        if adapter.style == forms.SET:
+            content.sort(key=form_bytes)
+        stored = attributes(value) if layout.has_dict or layout.slots else {}
+        names, terms = [], []
+        for name, part in sorted(stored.items()):
+            names.append(f".{name}" if f".{name}" in layout.slots else name)
+            # A node is copied even if its class has no `__eq__`: its address is not state.
+            is_node = name == "node" and isinstance(value, NodeState) and is_symbol(part)
+            terms.append(self.record(part) if is_node else self.term(part))
+        class_name = self.symbols.name(layout.kind)
+        return adapter.style, class_name, tuple(content), tuple(names), tuple(terms)
+
+    def digested_content(self, value: Digested) -> Term:
+        """Return what `rebuild_digested` needs. Only `SnapshotCodec` sends more than the digest."""
+        return None
+
+    def rebuild_digested(self, digest: str, content: Term) -> Digested:
+        raise LookupError("the model has no class nodes")
+
+
+class ValueThawer(Thawer):
+    """Thaws one term of a `ValueCodec`."""
+
+    def __init__(self, term: Term, codec: ValueCodec) -> None:
+        self.codec = codec
+        super().__init__((term,), codec.symbols, sets={})
+
+    def values(self, terms: Iterable[Term]) -> list[Any]:
+        values = []  # a comprehension's stack frame would lower the limit on nesting
+        for term in terms:
+            if type(term) is not tuple:
+                values.append(term)
+            elif term[0] == DIGESTED:
+                values.append(self.codec.rebuild_digested(*term[1:]))
+            else:
+                values.append(self.value(term))
+        return values
+
+    def layout(self, record: Record) -> ClassLayout:
+        """Return the layout of a record's class. Raises TypeError unless it is plain data."""
+        _, name, content, *_ = record
+        layout = class_layout(self.references.resolve(name))
+        if not is_plain_data(layout):
+            raise TypeError(f"{name} is not defined by the model")
+        # The content of a reduced object begins with the function that is called to rebuild it.
+        if layout.adapter.is_reduced and content[0] != (forms.REFERENCE, name):
+            raise TypeError(f"the constructor of {name} is not defined by the model")
+        return layout
+
+
+def is_plain_data(layout: ClassLayout) -> bool:
+    """Return whether instances of a class can be created without side effects."""
+    if layout.base is object:
+        kind = layout.kind
+        return is_dataclass(kind) or not is_standard(kind) or package(kind) in VALUE_MODULES
+    is_container = layout.adapter.style in (forms.SEQUENCE, forms.SET, forms.MAPPING)
+    return is_container or layout.base in (*SCALARS, range) or package(layout.base) in VALUE_MODULES
 
 
 class PortableFingerprints(Fingerprints):
@@ -136,30 +167,3 @@ class PortableFingerprints(Fingerprints):
 
     def assign(self, slot_name: str, value: Value) -> tuple[int, int]:
         return keys(slot_name, self.codec.serialize(value))
-
-
-def is_library_value(cls: type) -> bool:
-    return cls in (range, complex) or cls.__module__.partition(".")[0] in VALUE_MODULES
-
-
-def constructor_arguments(value: Any) -> tuple[Any, ...]:
-    """Return the arguments with which the class of a library value rebuilds it."""
-    constructor, arguments, *_ = value.__reduce_ex__(4)
-    return tuple(arguments) if constructor is type(value) else (str(value),)
-
-
-def builtin_base(cls: type) -> Any:
-    return next((base for base in cls.__mro__ if base in CONTENTS), object)
-
-
-def instantiate(cls: type, content: list[Any], stored: dict[str, Any]) -> Any:
-    """Create an object from the arguments of its built-in base class and its attributes."""
-    base = builtin_base(cls)
-    if base is object and not is_dataclass(cls) and is_standard(cls):
-        raise TypeError(f"{cls.__qualname__} is not defined by the model")
-    instance = base.__new__(cls, *content)
-    if base.__hash__ is None:
-        base.__init__(instance, *content)
-    for name, part in stored.items():
-        object.__setattr__(instance, name, part)
-    return instance

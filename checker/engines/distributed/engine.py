@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
     from roamcheck.checker.engines.distributed.frontier import DistributedSearch
-    from roamcheck.checker.engines.distributed.jobs import Cluster
+    from roamcheck.checker.engines.distributed.jobs import SparkCluster
 
 NO_RECURRENCE = "--engine spark does not check recurrence or stabilization; use --engine tabled"
 
@@ -63,14 +63,16 @@ class SparkOptions:
 
 
 @contextmanager
-def open_cluster(options: SparkOptions, session: SparkSession | None = None) -> Iterator[Cluster]:
+def open_cluster(
+    options: SparkOptions, session: SparkSession | None = None
+) -> Iterator[SparkCluster]:
     """Start Spark, or borrow `session` or the active one. Raises EngineSetupError."""
     from roamcheck.checker.spark.session import is_connect, spark_session
 
     for package in ("pyspark", "pyarrow"):
         if find_spec(package) is None:
             raise EngineSetupError(f"{package} is not installed; {install_hint('spark')}")
-    from .jobs import SETTINGS, Cluster
+    from .jobs import SETTINGS, SparkCluster
 
     with ExitStack() as stack:
         with defer_interrupts():  # Py4J prints a long traceback if interrupted
@@ -91,7 +93,7 @@ def open_cluster(options: SparkOptions, session: SparkSession | None = None) -> 
                     "a Spark cluster needs a folder that all executors can access; pass"
                     " --checkpoint DIR"
                 )
-            cluster = Cluster(session, options.partitions)
+            cluster = SparkCluster(session, options.partitions)
         yield cluster
 
 
@@ -105,7 +107,7 @@ def explore(
     first: bool = False,
     observe: Callable[[Progress], None] | None = None,
     options: SparkOptions | None = None,
-    cluster: Cluster | None = None,
+    cluster: SparkCluster | None = None,
 ) -> Exploration:
     """Explore `model`, the latest one of `builder`, on Spark, and return the verdicts.
 

@@ -50,7 +50,7 @@ from .tasks import LevelJob, Report, partition_of
 from .values import SerializedValue, SharedValues
 
 if TYPE_CHECKING:
-    from .jobs import Cluster
+    from .jobs import SparkCluster
 
 LABEL_LIMIT = 1 << 63  # exclusive
 
@@ -62,7 +62,7 @@ class DistributedSearch:
         self,
         replica: Replica,
         model_factory: ModelFactory,
-        cluster: Cluster,
+        cluster: SparkCluster,
         manifest: DistributedManifest,
         durable: bool,
         max_states: int | None = None,

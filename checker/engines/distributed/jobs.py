@@ -42,7 +42,7 @@ SETTINGS = {
 }
 
 
-class Cluster:
+class SparkCluster:
     """A Spark session with a fixed number of partitions."""
 
     def __init__(self, session: SparkSession, partitions: int | None) -> None:

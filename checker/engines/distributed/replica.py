@@ -18,6 +18,7 @@ from roamcheck.checker.system import ModelBuilder, System, json_digest
 from roamcheck.checker.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
+from roamcheck.nodes.values.forms import digest
 from roamcheck.nodes.values.identity import canonical
 
 from .codec import ValueCodec
@@ -67,7 +68,7 @@ class Replica:
                 [slot.name for slot in model.layout.slots],
                 [*map(str, model.steps)],
                 [prop.name for prop in model.properties],
-                [[self.codec.serialize(v).decode() for v in s] for s in model.initial_states],
+                [[self.codec.serialize(v).hex() for v in s] for s in model.initial_states],
                 None if self.network is None else declaration_order(self.network),
             ]
         )
@@ -111,7 +112,7 @@ def order_key(item: object) -> str:
     if isinstance(item, tuple | list):
         return json_digest([*map(order_key, item)])
     # The canonical text of a function has its captured values; that of data changes with pickling.
-    return json_digest(canonical(item).decode() if callable(item) else ValueCodec().encode(item))
+    return digest(canonical(item) if callable(item) else ValueCodec().term(item))
 
 
 def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], links: Any) -> System:

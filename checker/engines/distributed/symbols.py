@@ -15,20 +15,23 @@ from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
 from roamcheck.nodes.analysis.definitions import reachable
+from roamcheck.nodes.values.references import References
 
 DEFINITIONS = (type, FunctionType, BuiltinFunctionType)
 
 
-class SymbolTable:
+class SymbolTable(References):
     """Names the objects reachable from `root`, and any class of an imported module.
 
-    `modules` are imported on demand, since a handler may import them only when it runs.
+    Unlike its base class, it resolves no other function and imports only `modules`, so stored
+    bytes cannot choose code to run. Those are imported on demand, as a handler may do.
     """
 
     def __init__(self, root: object = None, modules: Collection[str] = ()) -> None:
+        super().__init__()
+        self.modules = modules
         symbols = [(path, item) for path, item in reachable(root) if is_symbol(item)]
         uses = Counter(qualified_name(item) for _, item in symbols)
-        self.modules, self.objects = modules, dict[str, Any]()
         for path, item in symbols:
             name = qualified_name(item)
             self.objects[name if uses[name] == 1 else f"{name} at {path}"] = item

@@ -19,7 +19,7 @@ from roamcheck import Network, Tell, check, load
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.distributed import cycles, engine
-from roamcheck.checker.engines.distributed.jobs import Cluster
+from roamcheck.checker.engines.distributed.jobs import SparkCluster
 from roamcheck.checker.engines.distributed.replica import as_explored
 from roamcheck.checker.spark.session import GATEWAY_VARIABLES, spark_session
 from roamcheck.checker.verdicts.verdict import Exploration
@@ -80,14 +80,14 @@ def test_cycle_detection_prunes_edges_on_spark_when_too_many_for_the_driver(
     monkeypatch.setattr(cycles, "MAX_DRIVER_EDGES", 1)
     monkeypatch.setattr(cycles, "reversible_changes", list)  # keep every change
     kept: list[int] = []
-    trimmed = Cluster.trim_edges
+    trimmed = SparkCluster.trim_edges
 
     def counted(*args: Any) -> Any:
         table = trimmed(*args)
         kept.append(table.num_rows)
         return table
 
-    monkeypatch.setattr(Cluster, "trim_edges", counted)
+    monkeypatch.setattr(SparkCluster, "trim_edges", counted)
     assert comparable(
         engine.explore(make_model(), model_factory=make_model, options=TWO_PARTITIONS)
     ) == comparable(reference.explore(make_model()))

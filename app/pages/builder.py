@@ -32,7 +32,7 @@ class Captions(NamedTuple):
     setting: str
 
 
-class NodeLayout(NamedTuple):
+class NodePlacement(NamedTuple):
     """The nodes of a trace, in the orders in which the page draws them."""
 
     kinds: Mapping[str, str]  # see `TraceView`
@@ -52,7 +52,7 @@ class PagePresenter(ABC):
     def captions(self, messages: list[TrackedMessage]) -> Captions: ...
 
     @abstractmethod
-    def node_layout(self) -> NodeLayout: ...
+    def node_layout(self) -> NodePlacement: ...
 
     @abstractmethod
     def row(self, step: TraceStep) -> Row: ...

@@ -22,7 +22,7 @@ from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
 
-from .builder import Captions, NodeLayout, PagePresenter, half_open_ends
+from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
 from .view import Arrow, Row, Table, Topology, truncate
 
@@ -37,9 +37,9 @@ class NetworkPagePresenter(PagePresenter):
             setting=" · ".join(self.trace.system.heading()[1:]),
         )
 
-    def node_layout(self) -> NodeLayout:
+    def node_layout(self) -> NodePlacement:
         names = tuple(node_states(self.trace.model, self.trace.vectors[0]))
-        return NodeLayout(
+        return NodePlacement(
             kinds=dict.fromkeys(names, "node"),
             diagram_order=names,
             lane_order=names,

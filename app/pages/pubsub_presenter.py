@@ -27,7 +27,7 @@ from roamcheck.spec.messages import KINDS, describe, format_hops
 from roamcheck.spec.protocols import OVERLAY
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
-from .builder import Captions, NodeLayout, PagePresenter, half_open_ends
+from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import named_fields
 from .view import Arrow, Row, Table, Topology, TraceView, truncate
 
@@ -81,7 +81,7 @@ class PubSubPagePresenter(PagePresenter):
             setting=f"Scenario: {scenario.title}" if trace.violation and scenario.title else "",
         )
 
-    def node_layout(self) -> NodeLayout:
+    def node_layout(self) -> NodePlacement:
         """Put the publishers to the left of the brokers, and the subscribers to the right."""
         brokers = broker_order(cast(Overlay, self.trace.vectors[0][0]))
         publishers = [name for name, node in self.nodes.items() if isinstance(node, Publisher)]
@@ -90,7 +90,7 @@ class PubSubPagePresenter(PagePresenter):
         else:
             kinds = {name: node_kind(node) for name, node in self.nodes.items()}
         words = re.findall(WORD, " ".join(self.violation_values.values()))
-        return NodeLayout(
+        return NodePlacement(
             kinds=kinds,
             diagram_order=tuple(brokers),
             lane_order=(*publishers, *brokers, *self.subscribers),

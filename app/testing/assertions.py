@@ -32,7 +32,7 @@ from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, UsageError
 
 from .engines import EngineChoice, cached_result
-from .pytest_plugin import SAMPLED, TRACE
+from .names import SAMPLED, TRACE
 
 T = TypeVar("T")
 WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has written

@@ -24,14 +24,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from .names import SAMPLED, TRACE
+
 if TYPE_CHECKING:
     from .assertions import ModelAssertions
     from .fixture import Checker
     from .scenario_files import ScenarioFile
 
-# Keys of the `user_properties` that carry results from a test to the summary.
-TRACE = "roamcheck-trace"  # the path of a saved trace
-SAMPLED = "roamcheck-sampled"  # a property that sampling neither refuted nor proved
 
 SNIFF_LENGTH = 1 << 16  # characters read to decide whether a file is a scenario
 FORMAT = re.compile(r"""^\s*["']?format["']?\s*=\s*["']roamcheck-scenario/""", re.MULTILINE)

@@ -1,0 +1,7 @@
+"""Keys of the `user_properties` that carry results from a test to pytest's summary.
+
+They are apart from the plugin, which imports the modules that use them.
+"""
+
+TRACE = "roamcheck-trace"  # the path of a saved trace
+SAMPLED = "roamcheck-sampled"  # a property that sampling neither refuted nor proved

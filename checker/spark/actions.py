@@ -1,4 +1,9 @@
-"""Run Spark actions with progress and cancellation, on classic and Spark Connect sessions."""
+"""Run Spark actions with progress and cancellation, on classic and Spark Connect sessions.
+
+An action blocks its thread until the job ends. So it runs in a thread of its own, while the caller
+polls for progress and Ctrl-C. Its jobs carry a unique group or tag, so cancelling them spares any
+other work on the same session.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +46,8 @@ class ClassicJobs:
     """The jobs that one thread starts on a classic session."""
 
     def __init__(self, session: Any) -> None:
-        self.session, self.group = session, f"roamcheck-{uuid4().hex}"
+        self.session = session
+        self.group = f"roamcheck-{uuid4().hex}"
 
     def new_thread(self, target: Callable[[], None]) -> threading.Thread:
         from pyspark import InheritableThread
@@ -50,17 +56,22 @@ class ClassicJobs:
 
     @contextmanager
     def track(self) -> Iterator[None]:
+        """Put the current thread's jobs into this group."""
         self.session.sparkContext.setJobGroup(self.group, "roamcheck", interruptOnCancel=True)
         yield
 
     def progress(self) -> TaskProgress:
         tracker = self.session.sparkContext.statusTracker()
+        # The tracker returns None for a job or stage that it has no record of.
         jobs = filter(None, map(tracker.getJobInfo, tracker.getJobIdsForGroup(self.group)))
-        stages = filter(None, map(tracker.getStageInfo, {s for job in jobs for s in job.stageIds}))
-        rows = [
-            (s.numCompletedTasks, s.numTasks, s.numActiveTasks, s.numFailedTasks) for s in stages
-        ]
-        return TaskProgress(*map(sum, zip(*rows, strict=True)))
+        stage_ids = {stage_id for job in jobs for stage_id in job.stageIds}
+        stages = list(filter(None, map(tracker.getStageInfo, stage_ids)))
+        return TaskProgress(
+            done=sum(stage.numCompletedTasks for stage in stages),
+            total=sum(stage.numTasks for stage in stages),
+            running=sum(stage.numActiveTasks for stage in stages),
+            failed=sum(stage.numFailedTasks for stage in stages),
+        )
 
     def cancel(self) -> None:
         self.session.sparkContext.cancelJobGroup(self.group)
@@ -70,7 +81,8 @@ class ConnectJobs:
     """The operations that one thread starts on a Spark Connect session."""
 
     def __init__(self, session: Any) -> None:
-        self.session, self.tag = session, f"roamcheck-{uuid4().hex}"
+        self.session = session
+        self.tag = f"roamcheck-{uuid4().hex}"
         self.latest = TaskProgress()
 
     def new_thread(self, target: Callable[[], None]) -> threading.Thread:
@@ -78,12 +90,15 @@ class ConnectJobs:
 
     @contextmanager
     def track(self) -> Iterator[None]:
+        """Tag the current thread's operations, and record their progress in `latest`."""
         thread = threading.current_thread()
 
         def record(stages: Any, inflight_tasks: int, **_: object) -> None:
+            # The session calls its handlers for the operations of every thread.
             if stages and threading.current_thread() is thread:
                 done = sum(stage.num_completed_tasks for stage in stages)
-                self.latest = TaskProgress(done, sum(s.num_tasks for s in stages), inflight_tasks)
+                total = sum(stage.num_tasks for stage in stages)
+                self.latest = TaskProgress(done=done, total=total, running=inflight_tasks)
 
         self.session.addTag(self.tag)  # tags are thread-local
         self.session.registerProgressHandler(record)
@@ -142,6 +157,7 @@ def wait_for(
     jobs: ClassicJobs | ConnectJobs,
     on_progress: Callable[[TaskProgress], object] | None,
 ) -> None:
+    """Report progress until the thread ends. Raises KeyboardInterrupt on Ctrl-C."""
     progress = TaskProgress()
     while thread.is_alive():
         thread.join(POLL_SECONDS)
@@ -179,10 +195,12 @@ def task_slots(session: Any) -> int:
 
     # Under dynamic allocation, only a pending task makes Spark request an executor.
     run_with_progress(session, lambda: session.range(0, 1, 1, 1).collect(), require_executor)
-    previous, slots = 0, run_with_progress(session, lambda: parallelism(session))
+    previous = 0
+    slots = run_with_progress(session, lambda: parallelism(session))
     while slots > previous and not is_connect(session):
         sleep(SETTLE_SECONDS)
-        previous, slots = slots, parallelism(session)
+        previous = slots
+        slots = parallelism(session)
     return slots
 
 

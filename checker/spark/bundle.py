@@ -55,13 +55,13 @@ class BundleBuilder:
 
     def __init__(self, search_path: Iterable[str], strings: Iterable[str] = ()) -> None:
         self.search_path = [os.path.abspath(entry) for entry in search_path]
-        self.modules: dict[str, Path] = {}
+        self.modules: dict[str, Path] = {}  # to be shipped
         self.scanned: set[Path] = set()  # sources whose strings may name files
         self.data: set[Path] = set()
-        self.libraries: set[str] = set()
-        self.visited: set[str] = set()
-        self.patterns = set(strings)
-        self.folder_names = set(self.patterns)
+        self.libraries: set[str] = set()  # imported, but not shipped
+        self.visited: set[str] = set()  # names that `add_import` has seen
+        self.patterns = set(strings)  # every string, as a glob pattern
+        self.folder_names = set(self.patterns)  # the strings that are used as parts of a path
         self.imports_dynamically = False
 
     def add_model(self, name: str, path: Path) -> None:
@@ -70,6 +70,7 @@ class BundleBuilder:
         self.add_module(name, path)
 
     def add_module(self, name: str, path: Path) -> None:
+        """Ship a module, and follow its imports."""
         if name in self.modules:
             return
         self.modules[name] = path
@@ -114,7 +115,7 @@ class BundleBuilder:
 
     def add_dynamic_imports(self) -> None:
         """Add the modules that a string names, and all modules of the user's packages."""
-        count = -1
+        count = -1  # repeat until no module is added, since each brings new strings
         while self.imports_dynamically and count != len(self.modules):
             count = len(self.modules)
             for pattern in sorted(filter(is_specific, self.patterns)):
@@ -127,8 +128,10 @@ class BundleBuilder:
                     self.add_matching_modules(import_root(name, path), f"{top_level(name)}/**/*.py")
 
     def add_matching_modules(self, root: str, pattern: str) -> None:
+        """Add the modules whose files match a glob pattern below `root`."""
         for file in sorted(glob.glob(pattern, root_dir=root, recursive=True)):
-            self.add_import(".".join(Path(file).with_suffix("").parts).removesuffix(".__init__"))
+            dotted = ".".join(Path(file).with_suffix("").parts)
+            self.add_import(dotted.removesuffix(".__init__"))
 
     def named_files(self, folders: set[Path]) -> Iterator[Path]:
         """Yield the files that the strings name, relative to any of `folders`."""
@@ -147,6 +150,7 @@ class BundleBuilder:
                     yield folder.parent / name
 
     def build(self) -> Bundle:
+        """Read the modules and the data files, and list the nearby files that are left out."""
         self.add_dynamic_imports()
         packages = {top_level(n): import_root(n, path) for n, path in self.modules.items()}
         folders = {Path.cwd(), *(path.parent for path in self.scanned)}
@@ -162,29 +166,34 @@ class BundleBuilder:
         nearby = {path for folder in folders for path in list_files(folder)}
         omitted = {str(path) for path in (nearby | named) - contents.keys()}
         return Bundle(
-            {str(path): content for path, content in contents.items()},
-            frozenset(path for path in omitted if not path.endswith(NATIVE_SUFFIXES)),
-            packages,
-            frozenset(self.libraries),
-            os.getcwd(),
-            json_digest(hashes),
-            DRIVER_ID,
+            files={str(path): content for path, content in contents.items()},
+            omitted=frozenset(path for path in omitted if not path.endswith(NATIVE_SUFFIXES)),
+            packages=packages,
+            libraries=frozenset(self.libraries),
+            cwd=os.getcwd(),
+            digest=json_digest(hashes),
+            driver_id=DRIVER_ID,
         )
 
 
 def import_root(name: str, path: Path) -> str:
     """Return the `sys.path` entry under which the file has this module name."""
-    return str(path.parents[name.count(".") + (path.stem == "__init__")])
+    depth = name.count(".")
+    if path.stem == "__init__":
+        depth += 1
+    return str(path.parents[depth])
 
 
 def stamp(path: Path) -> str:
+    """Return the size and modification time, which stand in for the hash of an unread file."""
     status = path.stat()
     return f"{status.st_size} {status.st_mtime_ns}"
 
 
 def read_data(paths: Iterable[Path]) -> dict[Path, bytes]:
     """Read the smallest files that fit in MAX_DATA_BYTES."""
-    contents, remaining = {}, MAX_DATA_BYTES
+    contents = {}
+    remaining = MAX_DATA_BYTES
     for size, path in sorted((path.stat().st_size, path) for path in paths):
         if size <= remaining:
             with suppress(OSError):

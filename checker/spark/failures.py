@@ -20,6 +20,7 @@ PYTHON_MISMATCH = (
     " spark.pyspark.python=PATH, so that both use the same version"
 )
 JVM_EXITED = "the JVM has exited"
+# (pattern in Spark's error text, message with the pattern's groups). The first match applies.
 HINTS = (
     (r"\b(ShippingError: [^\n]*)", "{0}"),
     (r"^\[Errno \d+\] Connection re|Java side is empty|the Java server", JVM_EXITED),
@@ -117,23 +118,29 @@ def summarize_error(error: BaseException) -> str:
         match = re.search(pattern, text, re.DOTALL)
         if match is not None:
             return hint.format(*match.groups())
-    python_error = ""
-    # The Python worker failed to start.
-    if worker := re.search(
-        r"Error from python worker:\n(.*?)\n\s*PYTHONPATH was:", text, re.DOTALL
-    ):
-        python_error = worker[1].strip().splitlines()[-1].strip()
-    elif "Traceback (most recent call last)" in text:  # use the last traceback
-        after = text.rpartition("Traceback (most recent call last)")[2].splitlines()
-        python_error = next((line for line in after[1:] if line and not line[0].isspace()), "")
     causes = re.findall(r"^(?:\s*Caused by)?: (.*)$", text, re.MULTILINE)
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     summary = (
-        python_error
+        python_exception(text)
         or (causes[-1] if causes else "")
         or next((line for line in lines if not line.endswith(":")), type(error).__name__)
     )
     return shorten_message(summary)
+
+
+def python_exception(text: str) -> str:
+    """Return the line of Spark's error text that holds a Python exception, or an empty string."""
+    failed_start = re.search(
+        r"Error from python worker:\n(.*?)\n\s*PYTHONPATH was:", text, re.DOTALL
+    )
+    if failed_start:
+        return failed_start[1].strip().splitlines()[-1].strip()
+    _, heading, last_traceback = text.rpartition("Traceback (most recent call last)")
+    if not heading:
+        return ""
+    # The frames are indented, and the exception is not.
+    lines = last_traceback.splitlines()[1:]
+    return next((line for line in lines if line and not line[0].isspace()), "")
 
 
 def shorten_message(text: str) -> str:

@@ -80,7 +80,8 @@ def find_java() -> str:
 
     Raises EngineSetupError.
     """
-    home, too_old = os.environ.get("JAVA_HOME"), []
+    home = os.environ.get("JAVA_HOME")
+    too_old = []
     for java in (str(Path(home) / "bin" / "java") if home else None, which("java")):
         version = None if java is None else java_version(java)
         if java is not None and version is not None:
@@ -130,9 +131,7 @@ def spark_home() -> Path:
 
 
 class Gateway:
-    """The JVM process and its Py4J address. The JVM exits when this process does, even on a
-    kill.
-    """
+    """The JVM process and its Py4J address. The JVM exits with this process, even on a kill."""
 
     def __init__(
         self, properties: Mapping[str, str], scratch: Path, loopback: bool, fast_start: bool = False
@@ -141,7 +140,8 @@ class Gateway:
 
         Raises EngineSetupError.
         """
-        self.log, connection_file = scratch / "java.log", scratch / "gateway"
+        self.log = scratch / "java.log"
+        connection_file = scratch / "gateway"
         (scratch / "log4j2.properties").write_text(LOG4J_CONFIG, encoding="utf-8")
         environment = {
             **os.environ,
@@ -168,6 +168,7 @@ class Gateway:
             raise
 
     def _wait_for_address(self, connection_file: Path) -> tuple[int, str]:
+        """Return the port and secret once the JVM has written them. Raises EngineSetupError."""
         deadline = monotonic() + STARTUP_TIMEOUT
         while not connection_file.exists():
             if self.process.poll() is not None:
@@ -183,6 +184,7 @@ class Gateway:
             check_interrupt()
             sleep(0.02)
         content = connection_file.read_bytes()
+        # Two big-endian 32-bit integers, the port and the secret's length, precede the secret.
         port, length = struct.unpack_from("!ii", content)
         return port, content[8 : 8 + length].decode()
 
@@ -216,7 +218,8 @@ class Gateway:
 
 def java_command(properties: Mapping[str, str], scratch: Path, fast_start: bool) -> list[str]:
     """Return the command line that starts the JVM. Raises EngineSetupError."""
-    home, conf = spark_home(), dict(properties)
+    home = spark_home()
+    conf = dict(properties)
     conf_dirs = [
         os.environ[name]
         for name in ("SPARK_CONF_DIR", "HADOOP_CONF_DIR", "YARN_CONF_DIR")

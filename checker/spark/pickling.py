@@ -37,18 +37,24 @@ NOT_COPIED = {"__builtins__", "__loader__", "__spec__", "__cached__"}
 
 @dataclass(frozen=True, repr=False)
 class PickledObject:
+    """A pickled function, network or system, with the files that it needs."""
+
     content: bytes
     bundle: Bundle  # the modules that the code imports when it runs, and its data files
     digest: str
 
     def restore(self) -> tuple[Any, ShippedProject]:
         """Return the object, and the project in whose context its code must run."""
-        workspace, cwd = open_workspace(self.bundle), self.bundle.cwd
-        project = ShippedProject(ProjectLayout(cwd, "", (), (cwd,)), workspace)
+        workspace = open_workspace(self.bundle)
+        cwd = self.bundle.cwd
+        layout = ProjectLayout(path=cwd, module_name="", roots=(), fallback_roots=(cwd,))
+        project = ShippedProject(layout, workspace)
 
         class Unpickler(pickle.Unpickler):
             def persistent_load(self, pid: tuple[bool, bytes]) -> str | Path:
-                is_text, path = pid[0], workspace.path(os.fsdecode(pid[1]))
+                """Relocate a path that `ModelPickler.persistent_id` has marked."""
+                is_text, driver_path = pid
+                path = workspace.path(os.fsdecode(driver_path))
                 return path if is_text else Path(path)
 
         with project.imports():
@@ -70,7 +76,8 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
     def __init__(self, builder: BundleBuilder, by_value: set[str], files: Iterable[str]) -> None:
         self.output = io.BytesIO()
         super().__init__(self.output)  # type: ignore[no-untyped-call,unused-ignore]
-        self.builder, self.by_value = builder, by_value
+        self.builder = builder
+        self.by_value = by_value
         self.paths = {path for file in files for path in (file, os.path.dirname(file))} - {os.sep}
         self.class_names: dict[type, str] = {}
 
@@ -81,6 +88,7 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         return None
 
     def reducer_override(self, obj: Any) -> Any:
+        """Return the recipe to rebuild `obj`, and tell the builder what that depends on."""
         if isinstance(obj, ModuleType):
             if obj.__name__ in self.by_value:  # unlike cloudpickle's reducer, this allows cycles
                 state = {key: item for key, item in vars(obj).items() if key not in NOT_COPIED}
@@ -91,7 +99,7 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         elif isinstance(obj, _lru_cache_wrapper) and obj.__module__ in self.by_value:
             return cached_function, (obj.__wrapped__, obj.cache_parameters())
         reduced = super().reducer_override(obj)  # type: ignore[no-untyped-call,unused-ignore]
-        if isinstance(obj, type | FunctionType) and reduced is NotImplemented:
+        if isinstance(obj, type | FunctionType) and reduced is NotImplemented:  # pickled by name
             self.builder.add_import(top_level(obj.__module__ or "builtins"))
         elif isinstance(obj, type) and obj in CLASS_IDS:
             self.class_names[obj] = obj.__qualname__
@@ -102,7 +110,9 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         return reduced
 
     def scan_function(self, function: FunctionType) -> None:
-        namespace, builder = function.__globals__, self.builder
+        """Report the strings and imports of a user's function, including its nested code."""
+        namespace = function.__globals__
+        builder = self.builder
         if top_level(namespace.get("__name__") or "") in {"roamcheck", *sys.stdlib_module_names}:
             return
         if os.path.isfile(file := namespace.get("__file__") or ""):
@@ -125,12 +135,14 @@ def with_slots(cls: type, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 def cached_function(function: Any, options: dict[str, Any]) -> Any:
+    """Rebuild an `lru_cache` function on unpickling, with an empty cache."""
     return lru_cache(**options)(function)
 
 
 def imports_in(code: CodeType, package: str | None) -> Iterator[str]:
     """Yield every name that may be a module imported by `code`, with its parent packages."""
     steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    # An import compiles to three instructions: load the level, load the members, IMPORT_NAME.
     for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
         if step.opname == "IMPORT_NAME":
             with suppress(ImportError):
@@ -171,7 +183,9 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
     class_names: dict[type, str] = {}
     files: set[str] = set()
     with user_modules_by_value(getattr(value, "__module__", None) or "") as by_value:
-        while True:  # each pass may find more lazy imports
+        # Pickling finds lazy imports, files and classes, which the pickle itself must record. So
+        # it is repeated until a pass finds nothing new.
+        while True:
             # A lazy import must yield the pickled classes, and not second copies from the file.
             modules = {name: sys.modules[name] for name in sorted(by_value & {*builder.modules})}
             pickler = ModelPickler(builder, by_value, files)
@@ -183,10 +197,11 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
                     " used, or do not import the model and pass it as 'FILE.py:NAME'"
                 ) from None
             bundle = builder.build()
-            has_modules = by_value & {*builder.modules} == {*modules}
-            if has_modules and (files, class_names) == ({*bundle.files}, pickler.class_names):
+            has_modules = (by_value & {*builder.modules}) == {*modules}
+            if has_modules and files == {*bundle.files} and class_names == pickler.class_names:
                 break
-            files, class_names = {*bundle.files}, pickler.class_names
+            files = {*bundle.files}
+            class_names = pickler.class_names
     content = stable = pickler.output.getvalue()
     for cls in class_names:  # these identifiers are random
         stable = stable.replace(CLASS_IDS[cls].encode(), b"")

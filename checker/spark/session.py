@@ -42,7 +42,8 @@ BASE_PROPERTIES = {
 }
 DAEMON_MODULE = "roamcheck.checker.spark.daemon"
 # Python workers in local mode get this variable, and so know that they see the driver's files.
-DRIVER_VARIABLE, DRIVER_ID = "ROAMCHECK_DRIVER_ID", uuid4().hex
+DRIVER_VARIABLE = "ROAMCHECK_DRIVER_ID"
+DRIVER_ID = uuid4().hex
 CONNECT_SCHEME = "sc://"
 DEFAULT_PORTS = {"spark://": "7077", CONNECT_SCHEME: "15002"}
 GATEWAY_VARIABLES = ("PYSPARK_GATEWAY_PORT", "PYSPARK_GATEWAY_SECRET")
@@ -142,7 +143,7 @@ def connect_session(url: str, properties: Mapping[str, str]) -> Iterator[SparkSe
             stack.callback(stop_session, session, owns_gateway=False)
             policies = session.client.get_retry_policies()
             session.client.set_retry_policies([])  # PySpark would retry a wrong port for 10 minutes
-            session.conf.get("spark.sql.session.timeZone")
+            session.conf.get("spark.sql.session.timeZone")  # any request, to test the connection
             session.client.set_retry_policies(policies)
             for key, value in properties.items():
                 session.conf.set(key, value)
@@ -164,7 +165,7 @@ def classic_session(
     """
     submitted = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started the JVM
     url = None if submitted and master is None else with_retries(master or DEFAULT_MASTER)
-    spark_home()
+    spark_home()  # reports a missing pyspark first
     if url is not None:
         validate_master(url)
     with ExitStack() as stack:
@@ -173,19 +174,17 @@ def classic_session(
         # If Spark ships roamcheck, it arrives too late for the daemon to import it.
         if not submitted and not overrides.get("spark.submit.pyFiles"):
             settings.setdefault("spark.python.daemon.module", DAEMON_MODULE)
-        stack.enter_context(
-            temporary_environment(
-                {
-                    "PYSPARK_PYTHON": overrides.get(
-                        "spark.pyspark.python", os.environ.get("PYSPARK_PYTHON", sys.executable)
-                    )
-                }
-            )
-        )
-        gateway, variables = None, {}
+        default_python = os.environ.get("PYSPARK_PYTHON", sys.executable)
+        python = overrides.get("spark.pyspark.python", default_python)
+        stack.enter_context(temporary_environment({"PYSPARK_PYTHON": python}))
+        gateway = None
+        variables = {}
         if not submitted:
             gateway = Gateway(
-                {**settings, "spark.master": str(url)}, folder, is_loopback(url), fast_start
+                {**settings, "spark.master": str(url)},
+                folder,
+                loopback=is_loopback(url),
+                fast_start=fast_start,
             )
             stack.callback(gateway.stop)
             variables = dict(
@@ -215,14 +214,12 @@ def start_session(
             warnings.simplefilter("ignore")
             session = builder.getOrCreate()
     except Exception as error:  # Py4J and PySpark raise many types
-        summary, logged = (
-            summarize_error(error),
-            gateway.first_error() if gateway is not None else "",
-        )
+        summary = summarize_error(error)
+        if gateway is not None and (logged := gateway.first_error()):
+            summary += f" ({logged})"
         reset_gateway()
         raise EngineSetupError(
-            f"cannot start a Spark session on {master or 'the master of spark-submit'}:"
-            f" {summary}{f' ({logged})' if logged else ''}"
+            f"cannot start a Spark session on {master or 'the master of spark-submit'}: {summary}"
         ) from None
     # Silence the traceback that this private server prints when the JVM dies. The next call to
     # Spark reports the failure, so nothing is lost if the attribute disappears.
@@ -340,8 +337,9 @@ def validate_master(master: str) -> None:
     scheme = re.match(r"spark://|sc://|k8s://(?:https?://)?", master)
     if scheme is None:
         return
-    default_port, detail = DEFAULT_PORTS.get(scheme[0], "443"), ""
-    for address in master[scheme.end() :].rstrip("/").split(","):
+    default_port = DEFAULT_PORTS.get(scheme[0], "443")
+    detail = ""
+    for address in master[scheme.end() :].rstrip("/").split(","):  # one reachable master suffices
         host, _, port = address.rpartition(":") if ":" in address else (address, "", default_port)
         try:
             with socket.create_connection((host.strip("[]"), int(port)), CONNECT_TIMEOUT):

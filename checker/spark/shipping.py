@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, repr=False)
 class ShippedTarget(ABC):
+    """A snapshot of a model that can be sent to an executor and loaded there."""
+
     digest: str  # of the model's code and data files
 
     @abstractmethod
@@ -53,6 +55,8 @@ class ShippedScenario(ShippedTarget):
 
 @dataclass(frozen=True, repr=False)
 class ShippedFile(ShippedTarget):
+    """A `FILE.py:NAME` target, which the executor imports from the bundled files."""
+
     target: str
     layout: ProjectLayout
     bundle: Bundle
@@ -72,8 +76,8 @@ class ShippedObject(ShippedTarget):
     """A function, network or system. One that cannot be pickled still loads in this process."""
 
     pickled: PickledObject | None
-    original: Any = None
-    error: str = ""
+    original: Any = None  # only on the driver: `__reduce__` leaves it out
+    error: str = ""  # why `pickled` is None
 
     def __reduce__(self) -> tuple[Any, ...]:
         if self.pickled is None:
@@ -133,6 +137,7 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
 def ship_system(system: System) -> ShippedSystem:
     """Return a picklable snapshot of a loaded model. Raises ShippingError."""
     target: ShippedTarget
+    # The params, assumptions and attributes. Only a model that is loaded anew needs them.
     settings: tuple[Mapping[str, Any], ...] = ()
     if not isinstance(system, NetworkSystem):
         target = ShippedScenario(str(system.digest()), system, system.file)
@@ -162,6 +167,7 @@ def is_reloadable(system: NetworkSystem, project: Project) -> bool:
 
 
 def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedFile:
+    """Bundle the project's modules, and the data files that its code or `strings` name."""
     roots = [os.path.abspath(root) for root in project.roots]
     builder = BundleBuilder([*roots, *sys.path, *project.fallback_roots], strings)
     files = {name: path.absolute() for name, path in project.find_sources().items()}
@@ -169,30 +175,34 @@ def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedF
         builder.add_model(name, path.absolute())
     bundle = builder.build()
     layout = ProjectLayout(
-        str(project.path),
-        project.module_name,
-        roots,
-        [*filter(is_user_path, builder.search_path)],
-        {name: str(path) for name, path in files.items() if name in project.sources},
+        path=str(project.path),
+        module_name=project.module_name,
+        roots=roots,
+        fallback_roots=[*filter(is_user_path, builder.search_path)],
+        files={name: str(path) for name, path in files.items() if name in project.sources},
     )
     digest = json_digest([bundle.digest, project.module_name, loader.split_target(target)[1]])
     return ShippedFile(digest, target, layout, bundle)
 
 
 def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
+    """Pickle `value`. A failure is raised only when the result is sent to an executor."""
     # Without a pickle the code is unknown, so the digest must match no earlier one.
     if find_spec("pyspark") is None:
-        return ShippedObject(uuid4().hex, None, value, "shipping a function needs pyspark")
+        return ShippedObject(
+            uuid4().hex, pickled=None, original=value, error="shipping a function needs pyspark"
+        )
     from .pickling import pickle_object
 
     try:
         pickled = pickle_object(value, strings)
     except ShippingError as error:
-        return ShippedObject(uuid4().hex, None, value, str(error))
-    return ShippedObject(pickled.digest, pickled, value)
+        return ShippedObject(uuid4().hex, pickled=None, original=value, error=str(error))
+    return ShippedObject(pickled.digest, pickled, original=value)
 
 
 def strings_in(params: Iterable[Mapping[str, object]]) -> set[str]:
+    """Return the parameter values that may name files."""
     values = (value for point in params for value in point.values())
     texts = {str(value).strip("'\"") for value in values if isinstance(value, str | Path)}
     return {text for text in texts if not text.isdigit()}

@@ -27,14 +27,15 @@ from .failures import ShippingError
 from .session import DRIVER_ID, DRIVER_VARIABLE
 
 _unpacked: dict[object, Workspace] = {}
-_active: list[Workspace] = []
+_active: list[Workspace] = []  # a stack; the audit hook consults the last
 
 
 class Workspace:
     """The files of a bundle below `root`, or at their original paths if `root` is empty."""
 
     def __init__(self, bundle: Bundle, root: str = "") -> None:
-        self.bundle, self.root = bundle, root
+        self.bundle = bundle
+        self.root = root
         self.placeholders = {self.path(file) for file in bundle.omitted} if root else set()
         self.failure: str | None = None
 
@@ -53,6 +54,7 @@ class Workspace:
             return False
 
     def unpack(self) -> None:
+        """Write the shipped files, and an empty placeholder for each omitted one."""
         os.makedirs(self.path(self.bundle.cwd), exist_ok=True)
         for file in (*self.bundle.omitted, *self.bundle.files):
             path = Path(self.path(file))
@@ -77,6 +79,7 @@ class Workspace:
                 raise ShippingError(self.failure) from None
 
     def fail(self, message: str) -> NoReturn:
+        """Raise ShippingError, and record it so that `activate` raises it even if it is caught."""
         self.failure = message
         raise ShippingError(message)
 
@@ -97,9 +100,10 @@ class Workspace:
         return None
 
     def on_open(self, path: str, flags: int) -> None:
+        """Audit hook: raise ShippingError if the model opens a placeholder for reading."""
         if path not in self.placeholders:
             return
-        if flags & os.O_TRUNC:
+        if flags & os.O_TRUNC:  # the model overwrites the file, so it may read it afterwards
             self.placeholders.remove(path)
         elif not flags & os.O_WRONLY:
             name = os.path.relpath(path, self.path(self.bundle.cwd))
@@ -131,6 +135,8 @@ def open_workspace(bundle: Bundle) -> Workspace:
 
 @cache
 def install_audit_hook() -> None:
+    """Report every `open` to the active workspace. Runs once, as a hook cannot be removed."""
+
     def audit(event: str, args: tuple[Any, ...]) -> None:
         if event == "open" and _active and not isinstance(args[0], int):
             _active[-1].on_open(os.path.abspath(os.fsdecode(args[0])), args[2])
@@ -155,7 +161,9 @@ class ShippedProject(Project):
     def __init__(self, layout: ProjectLayout, workspace: Workspace) -> None:
         roots = [Path(workspace.path(root)) for root in layout.roots]
         super().__init__(Path(workspace.path(layout.path)), layout.module_name, roots)
-        self.layout, self.workspace, self.origin = layout, workspace, layout.path
+        self.layout = layout
+        self.workspace = workspace
+        self.origin = layout.path
         self.fallback_roots = [workspace.path(root) for root in layout.fallback_roots]
         self.hidden = set(workspace.bundle.packages)
 

@@ -2,6 +2,6 @@
 
 `pipeline` runs any `jobs` and skips those that a store (`storage`) has a result for. `sweep` builds
 on it: it checks each configuration up to a state limit, then runs seeded random searches on those
-that exceed it. `networks` plans the sweep of a Python model, and `scenarios`
-that of TOML scenarios.
+that exceed it. `networks` plans the sweep of a Python model, and `scenarios` that of
+TOML scenarios.
 """

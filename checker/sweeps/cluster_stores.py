@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 
 class ClusterStore(Store):
+    """A store whose rows are read through a Spark session."""
+
     session: SparkSession
 
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[Row]:
@@ -87,7 +89,8 @@ class RemoteStore(ClusterStore):
         return store.parse_manifest(text, f"{self.location}/{MANIFEST}")
 
     def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
-        stored, text = self.manifest(), json.dumps(store.make_manifest(kind, asked, questions))
+        stored = self.manifest()
+        text = json.dumps(store.make_manifest(kind, asked, questions))
         if stored is None:
             self.create(text)
             if resume:
@@ -107,10 +110,12 @@ class RemoteStore(ClusterStore):
                 raise store.foreign_entry_error(self.location, name)
         with self.translating_errors():
             frame = self.session.createDataFrame(pa.table({"value": [manifest]})).coalesce(1)
-            writer, uri = frame.write.mode("append"), f"{self.location}/{MANIFEST}"
+            writer = frame.write.mode("append")
+            uri = f"{self.location}/{MANIFEST}"
             run_with_progress(self.session, lambda: writer.text(uri, compression="none"))
 
     def table(self, name: str, schema: pa.Schema) -> DataFrame:
+        """Return the Parquet files of a subfolder, or an empty DataFrame if there are none."""
         if self.open_text(name) is None:
             return frames.empty_frame(self.session, schema)
         return frames.read_parquet(self.session, [f"{self.location}/{name}"], schema)
@@ -125,6 +130,7 @@ class RemoteStore(ClusterStore):
         with self.translating_errors():
             violations = self.frame().selectExpr(*IDENTITY.names, "inline(traces)")
             exported = self.table("violations", VIOLATIONS)
+            # The anti join keeps the violations that are not exported yet.
             new = violations.join(exported, ["job", "property"], "anti").select(VIOLATIONS.names)
             uri = f"{self.location}/violations"
             run_with_progress(self.session, lambda: frames.append_parquet(new, uri))
@@ -150,7 +156,7 @@ class CachedStore(ClusterStore):
         # Spark caches by query plan, so an equal sweep would otherwise share these rows.
         frame = frame.where(f"job != '{uuid4()}'")
         self.parts.append(frame.persist())
-        frame.count()
+        frame.count()  # `persist` is lazy
 
     def merge(self) -> DataFrame:
         """Return all rows as one cached DataFrame, which its `unpersist()` releases."""

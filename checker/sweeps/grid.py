@@ -33,6 +33,7 @@ def expand_values(params: Mapping[str, object]) -> list[Point]:
 
 
 def combine(params: Mapping[str, Sequence[str]]) -> list[Point]:
+    """Return the Cartesian product of the values. Raises UsageError if it is too large."""
     axes = params.values()
     if (size := prod(map(len, axes))) > MAX_COMBINATIONS:
         raise UsageError(
@@ -45,7 +46,8 @@ def combine(params: Mapping[str, Sequence[str]]) -> list[Point]:
 def parse_axis(name: str, text: str) -> list[str]:
     """Return the values of a comma-separated list of values and ranges. Raises UsageError."""
     values: list[str] = []
-    for item in text.split(",") if "(" not in text else [text]:
+    items = [text] if "(" in text else text.split(",")  # commas in parentheses separate nothing
+    for item in items:
         if (match := RANGE.fullmatch(item)) is None:
             values.append(item)
             continue

@@ -16,7 +16,7 @@ from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 from .schema import Row
 
-DEFAULT_COST = 0.1
+DEFAULT_COST = 0.1  # seconds
 MIN_CHUNK_SECONDS, MAX_CHUNK_SECONDS = 1.0, 8.0
 MAX_CHUNK_JOBS = 256
 CHUNKS_PER_SLOT = 4  # of the remaining work
@@ -102,14 +102,16 @@ def make_chunks(jobs: Iterable[Job], slots: int) -> list[list[Job]]:
     Chunks shrink with the remaining work (guided self-scheduling), so the slots finish together.
     """
     ordered = sorted(jobs, key=lambda job: -job.cost)
-    remaining, shares = sum(job.cost for job in ordered), slots * CHUNKS_PER_SLOT
+    remaining = sum(job.cost for job in ordered)
+    shares = slots * CHUNKS_PER_SLOT
     smallest = min(MIN_CHUNK_SECONDS, remaining / shares)
     chunks: list[list[Job]] = []
-    budget = 0.0
+    budget = 0.0  # the seconds that still fit into the last chunk
     for job in ordered:
         if not chunks or job.cost > budget or len(chunks[-1]) == MAX_CHUNK_JOBS:
             chunks.append([])
             budget = min(MAX_CHUNK_SECONDS, max(smallest, remaining / shares))
         chunks[-1].append(job)
-        budget, remaining = budget - job.cost, remaining - job.cost
+        budget -= job.cost
+        remaining -= job.cost
     return chunks

@@ -1,4 +1,9 @@
-"""`LocalStore`: results in a folder of this machine, whether or not the executors can see it."""
+"""`LocalStore`: results in a folder of this machine, whether or not the executors can see it.
+
+Executors that see the folder write their rows into it. Otherwise the driver fetches the rows and
+appends them. Either way new rows go to new files, so a job may have several rows: readers skip the
+superseded ones, and `tidy` removes them.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,8 @@ from .store import MANIFEST, Store
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
-LINES, LEGACY_MANIFEST = "grid.jsonl", "grid.json"
+LINES = "grid.jsonl"
+LEGACY_MANIFEST = "grid.json"
 TABLES = ("jobs", "violations")
 GRID_ENTRIES = ("runs.parquet", LINES, LEGACY_MANIFEST)
 SWEEP_ENTRIES = ("plan", *TABLES, "traces", *GRID_ENTRIES, MANIFEST)
@@ -65,6 +71,7 @@ class LocalStore(Store):
 
     def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
         stored = self.manifest()
+        # Through JSON and back, so that it compares equal to a stored one (tuples become lists).
         current = json.loads(json.dumps(store.make_manifest(kind, asked, questions)))
         require_writable_folder(self.path)
         if stored is None:
@@ -102,11 +109,12 @@ class LocalStore(Store):
     # ---- reading ---------------------------------------------------------------------------------
 
     def files(self, table: str = "jobs") -> list[Path]:
+        """Return a table's Parquet files, without hidden and temporary ones."""
         return sorted((self.path / table).glob("[!._]*.parquet"))
 
     def superseded(self, files: Sequence[Path] | None = None) -> dict[Path, set[int]]:
         """Return, by file, the indices of the rows that another row of their job precedes."""
-        best: dict[str, tuple[Any, Path, int]] = {}
+        best: dict[str, tuple[tuple[bool, int, float], Path, int]] = {}
         indices: dict[Path, set[int]] = {}
         for path in self.files() if files is None else files:
             for index, row in enumerate(read_rows(path, BOOKKEEPING.names)):
@@ -114,8 +122,9 @@ class LocalStore(Store):
                     raise FileError(f"{path}: not a result file of this sweep; {DAMAGE_HINT}")
                 entry = (precedence(row), path, index)
                 if row["job"] in best:
-                    entry, (_, loser, position) = sorted([entry, best[row["job"]]])
-                    indices.setdefault(loser, set()).add(position)
+                    entry, loser = sorted([entry, best[row["job"]]])
+                    _, loser_path, loser_index = loser
+                    indices.setdefault(loser_path, set()).add(loser_index)
                 best[row["job"]] = entry
         return indices
 
@@ -155,6 +164,7 @@ class LocalStore(Store):
         return is_seen_by_executors(self.session, self.slots, self.mark())
 
     def mark(self) -> FolderMark:
+        """Return the mark by which an executor can tell whether it sees this folder."""
         return FolderMark.from_file(self.manifest_path())
 
     # ---- writing ---------------------------------------------------------------------------------
@@ -181,7 +191,8 @@ class LocalStore(Store):
 
     def export_violations(self) -> None:
         """Give each file of `jobs/` a file of the same name in `violations/`."""
-        names, exported = ({path.name for path in self.files(table)} for table in TABLES)
+        names = {path.name for path in self.files("jobs")}
+        exported = {path.name for path in self.files("violations")}
         for name in filter(PART.fullmatch, exported - names):
             (self.path / "violations" / name).unlink(missing_ok=True)
         for name in names - exported:

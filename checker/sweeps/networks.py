@@ -81,10 +81,15 @@ def plan_network(
     }
     place = system.file or system.name
     checker = NetworkChecker(
-        limits, shipped, system.name, place, system.selected, builder.library_hashes()
+        limits=limits,
+        target=shipped,
+        name=system.name,
+        place=place,
+        properties=system.selected,
+        libraries=builder.library_hashes(),
     )
     jobs = JobList(grid_jobs(signature(asked), points, worlds))
-    return Plan(NETWORK, asked, jobs, limits, checker)
+    return Plan(kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker)
 
 
 def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:
@@ -99,9 +104,10 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
 
 
 def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None]) -> Iterator[Job]:
+    """Yield one job for each distinct pair of point and world. `digest` covers all else."""
     keys: set[str] = set()
     for point in points:
         for world in worlds or [None]:
             if (key := signature(digest, point, world)) not in keys:
-                yield Job(key, len(keys), (point, world))
+                yield Job(key, number=len(keys), payload=(point, world))
                 keys.add(key)

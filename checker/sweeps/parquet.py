@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -37,7 +37,7 @@ def escape_surrogates(value: Any) -> Any:
 
 
 @contextmanager
-def atomic_file(path: Path) -> Iterator[Any]:
+def atomic_file(path: Path) -> Iterator[BinaryIO]:
     """Yield a binary file that replaces `path` if the block succeeds. Raises FileError."""
     temporary = path.with_name(f".{path.name}.{os.getpid()}")  # Parquet readers skip dot files
     try:

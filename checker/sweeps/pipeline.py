@@ -68,7 +68,8 @@ def run_jobs(
 
 
 def pending_jobs(store: Store, jobs: Iterable[Job]) -> JobList:
-    next_attempts = {
+    """Return the jobs that have no row or only an error, each with its next attempt number."""
+    next_attempts = {  # None for a finished job
         row["job"]: None if row["error"] is None else row["attempt"] + 1
         for row in store.rows(["job", "attempt", "error"])
     }
@@ -100,7 +101,8 @@ def run_in_process(
                 rows.append(run_job(execute, job))
                 if monotonic() - flush_time > FLUSH_SECONDS or len(rows) == MAX_CHUNK_JOBS:
                     store.append(to_table(rows, store.schema))
-                    rows, flush_time = [], monotonic()
+                    rows = []
+                    flush_time = monotonic()
                 check_interrupt()
         finally:
             if rows:

@@ -103,7 +103,8 @@ def error_columns(message: str, code: ExitCode) -> Row:
 
 def result_columns(result: Result) -> Row:
     """Return the columns that every kind of model has. They do not depend on the machine."""
-    record, stats = result.to_json(), result.stats
+    record = result.to_json()
+    stats = result.stats
     del record["seconds"]
     traces = [
         violation_entry(result.system, name, prop)
@@ -124,7 +125,8 @@ def result_columns(result: Result) -> Row:
     }
     if (reason := result.system.why_not_applicable()) is not None:
         return row | {"outcome": "not-applicable", "warnings": [reason]}
-    if {prop.status for prop in result.properties.values() if prop.required} == {"not-applicable"}:
+    required_statuses = {prop.status for prop in result.properties.values() if prop.required}
+    if required_statuses == {"not-applicable"}:
         row["outcome"] = "not-applicable"
     if result.disagreements:
         row |= error_columns("; ".join(result.disagreements), result.exit_code)
@@ -136,12 +138,14 @@ def result_columns(result: Result) -> Row:
 
 
 def verdict_entry(name: str, prop: PropertyResult) -> Row:
+    """Return a property's item in the column `verdicts`."""
     record = prop.to_json()
     entry = {key: record[key] for key in ("verdict", "length", "shortest")}
     return {"property": name, **entry, "why": None if prop.failed else prop.reason}
 
 
 def violation_entry(system: System, name: str, prop: PropertyResult) -> Row:
+    """Return a violated property's item in the column `traces`."""
     assert isinstance(prop.verdict, Violated)
     assert prop.trace is not None
     violation = prop.verdict.counterexample.violation

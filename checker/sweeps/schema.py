@@ -23,7 +23,8 @@ BOOKKEEPING = pa.schema(
 # If a job has several rows, the first in this SQL order counts. `precedence` is the same order.
 PRECEDENCE_SQL = "error IS NOT NULL, attempt DESC, seconds"
 
-_TEXTS, _TEXT_MAP = pa.list_(pa.string()), pa.map_(pa.string(), pa.string())
+_TEXTS = pa.list_(pa.string())
+_TEXT_MAP = pa.map_(pa.string(), pa.string())
 _VERDICT = [
     ("property", pa.string()),
     ("verdict", pa.string()),

@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 
 Chunks = Sequence[Sequence[Job]]
 # Jobs are submitted in waves, so the driver's memory depends on the cluster and not on the sweep.
-MIN_WAVE_JOBS, WAVE_JOBS_PER_SLOT = 4096, 256
+MIN_WAVE_JOBS = 4096
+WAVE_JOBS_PER_SLOT = 256
 MIN_FETCH_THREADS, MAX_FETCH_THREADS = 16, 256
 POLL_SECONDS = 0.2
 NOT_SHARED = "an executor cannot see the output folder"
@@ -75,13 +76,14 @@ def run_wave(
         run_with_progress(session, lambda: store.write(compute(chunks, mark)), on_progress)
 
     if not isinstance(store, LocalStore):
-        return write(None)
+        return write(mark=None)
     if store.is_shared:
         try:
             return write(store.mark())
         except SparkJobError as error:
             if NOT_SHARED not in str(error):
                 raise
+        # An executor that the probe missed lacks the folder. Fetch the remaining rows instead.
         store.is_shared = False
         finished = {(row["job"], row["attempt"]) for row in store.rows(["job", "attempt"])}
         jobs = [job for job in jobs if (job.key, job.attempt) not in finished]

@@ -95,7 +95,8 @@ def parse_manifest(text: str, where: str) -> dict[str, Any]:
     manifest = parse_object(text)
     if manifest is None:
         raise FileError(f"{where}: cannot be read: expected a JSON object; name another folder")
-    marker, asked = manifest.get("format"), manifest.get("asked")
+    marker = manifest.get("format")
+    asked = manifest.get("asked")
     reject_newer(Path(where), marker, asked.get("version") if isinstance(asked, dict) else None)
     if marker not in FORMATS:
         raise FileError(
@@ -107,7 +108,9 @@ def parse_manifest(text: str, where: str) -> dict[str, Any]:
 
 
 def is_same_release(manifest: Mapping[str, Any]) -> bool:
-    return (manifest["format"], manifest["asked"].get("version")) == (formats.SWEEP, version())
+    return bool(
+        manifest["format"] == formats.SWEEP and manifest["asked"].get("version") == version()
+    )
 
 
 def require_same_inputs(
@@ -119,6 +122,7 @@ def require_same_inputs(
 
 
 def noun_for(manifest: Mapping[str, Any]) -> str:
+    """Return what messages call the work that the manifest describes."""
     return "evaluation" if manifest["kind"] == "evaluation" else "sweep"
 
 

@@ -83,6 +83,7 @@ def explorations(plan: Plan, store: Store) -> Iterator[Job]:
 
 
 def search_jobs(plan: Plan, store: Store) -> Iterator[Job]:
+    """Yield the random searches for each exploration that ended incomplete, without an error."""
     rows = store.rows(["job", "number", "complete", "error"])
     numbers = {r["job"]: r["number"] for r in rows if not r["complete"] and r["error"] is None}
     for job in plan.jobs:
@@ -91,6 +92,7 @@ def search_jobs(plan: Plan, store: Store) -> Iterator[Job]:
 
 
 def export(plan: Plan, store: Store) -> None:
+    """Update the files that derive from the job rows."""
     store.export_violations()
     if plan.kind == NETWORK:
         store.export_lines(json_results(store))
@@ -112,8 +114,8 @@ def json_results(store: Store, jobs: JobList | None = None) -> Iterator[Row]:
         "exit_code",
         "seconds",
     ]
-    offsets: dict[int, list[tuple[int, int]]] = {}
-    numbers: dict[str, int] = {}
+    offsets: dict[int, list[tuple[int, int]]] = {}  # (order, offset), by configuration number
+    numbers: dict[str, int] = {}  # by the key of the exploration
     with TemporaryFile() as spool:
 
         def read(offset: int) -> Any:
@@ -123,17 +125,19 @@ def json_results(store: Store, jobs: JobList | None = None) -> Iterator[Row]:
         for row in store.rows(columns):
             if row["seed"] is None:
                 numbers[row["job"]] = row["number"]
-            order = -1 if row["seed"] is None else row["seed"]
+            order = -1 if row["seed"] is None else row["seed"]  # the exploration comes first
             offsets.setdefault(row["number"], []).append((order, spool.tell()))
             spool.write(json.dumps(json_result(row)).encode() + b"\n")
         keys = sorted(numbers, key=numbers.__getitem__) if jobs is None else (j.key for j in jobs)
         for number in (numbers[key] for key in keys if key in numbers):
             results = [read(offset) for _, offset in sorted(offsets[number])]
+            exploration, *searches = results
             code = worst([result["exit_code"] for result in results])
-            yield {**results[0], "exit_code": int(code), "searches": results[1:]}
+            yield {**exploration, "exit_code": int(code), "searches": searches}
 
 
 def json_result(row: Row) -> Row:
+    """Return a job's row as a record of `grid.jsonl`."""
     if row["error"] is not None:
         return {"set": row["params"], **{key: row[key] for key in ("world", "error", "exit_code")}}
     seconds = round(row["seconds"], 3)
@@ -163,7 +167,8 @@ class Outcomes:
 def count_outcomes(store: Store) -> Outcomes:
     counts = Outcomes()
     for row in store.rows(["outcome", "exit_code", "seed", "error", "place", "job"]):
-        (counts.explored if row["seed"] is None else counts.searched)[row["outcome"]] += 1
+        phase = counts.explored if row["seed"] is None else counts.searched
+        phase[row["outcome"]] += 1
         counts.exit_code = worst([counts.exit_code, ExitCode(row["exit_code"])])
         if row["exit_code"] == ExitCode.USAGE:
             counts.rejected.append((row["place"], row["error"]))

@@ -79,6 +79,7 @@ def sweep_manifest(store: Store) -> Manifest:
 
 @contextmanager
 def _reporting_damage(place: str) -> Iterator[None]:
+    """Turn the exceptions that malformed stored data causes into a FileError."""
     try:
         yield
     except FileError:
@@ -121,7 +122,8 @@ def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Row]:
 
 def _derive_assumptions(row: Row, is_apart: bool) -> Row:
     """Return whichever of the columns `world` and `bounce` the row lacks."""
-    world, bounce = row.get("world"), row.get("bounce")
+    world = row.get("world")
+    bounce = row.get("bounce")
     if bounce and not world:
         notice = BROKERS_APART if is_apart else "together"
         return {"world": Assumptions(world="ideal", notice=notice, bounce=bounce).world_text()}
@@ -155,6 +157,7 @@ def read_grid_lines(folder: Path) -> Iterator[tuple[str, Row]]:
 
 
 def _grid_manifest(store: Store) -> Manifest:
+    """Return a manifest for a folder that has only `grid.jsonl`. Raises FileError."""
     if not isinstance(store, LocalStore) or not exists(str(store.path / LINES)):
         raise FileError(
             f"{store.location}: not a sweep folder (it has no {MANIFEST}); pass the --out folder of"
@@ -166,7 +169,7 @@ def _grid_manifest(store: Store) -> Manifest:
         raise FileError(
             f"{store.path / LINES}: holds no results; expected one JSON object per line"
         )
-    if "also" in first:
+    if "also" in first:  # only the records of an evaluation have this key
         return {"kind": "evaluation"}
     asked = read_manifest(store.path / LEGACY_MANIFEST, formats.GRID) or {}
     asked.setdefault("network", first.get("network"))
@@ -183,6 +186,7 @@ def _convert_grid(folder: Path) -> pa.Table:
 
 
 def _grid_row(number: int, record: Row) -> Row:
+    """Return a record of an old `grid.jsonl` as a row of the table of jobs."""
     params = {name: str(value) for name, value in record["set"].items()}
     properties = {} if "error" in record else record["properties"]
     if not isfinite(seconds := float(record.get("seconds", 0))):
@@ -206,5 +210,5 @@ def _grid_outcome(record: Row) -> str:
     verdicts = {result["verdict"] for result in record["properties"].values()}
     if verdicts & {"violated", "never"}:
         return "violated"
-    is_decided = verdicts <= {"holds", "comes-about"} if verdicts else record["complete"]
+    is_decided = verdicts.issubset({"holds", "comes-about"}) if verdicts else record["complete"]
     return "holds" if is_decided else "undecided"

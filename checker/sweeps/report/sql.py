@@ -71,7 +71,8 @@ class SparkBackend:
     """Runs queries on Spark, and leaves no view in the session."""
 
     def __init__(self, session: SparkSession, store: Store) -> None:
-        self.session, jobs = session, store.frame()
+        self.session = session
+        jobs = store.frame()
         generators = {
             "verdicts": "inline(verdicts)",
             "violations": "inline(traces)",

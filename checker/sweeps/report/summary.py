@@ -40,7 +40,8 @@ def summarize(
     Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
     manifest = sweep_manifest(store)
-    sections, results = section_queries(manifest["kind"]), {}
+    sections = section_queries(manifest["kind"])
+    results: dict[str, list[Row]] = {}
     with open_backend(store) as backend:
         for number, (name, query) in enumerate(sections.items(), 1):
             on_progress(f"query {number} of {len(sections)}: {name}")
@@ -61,6 +62,7 @@ def summarize(
 
 
 def section_queries(kind: str) -> dict[str, str]:
+    """Return the SQL query of each section of the report, for this kind of sweep."""
     names = queries.NETWORK_NAMES if kind == NETWORK else queries.SCENARIO_NAMES
     return {
         "totals": queries.TOTALS,

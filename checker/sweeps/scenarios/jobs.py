@@ -45,8 +45,9 @@ class Radio:
 def parse_radio(text: str) -> Radio:
     """Parse "reliable", "detected:N" or "silent:N". Raises UsageError."""
     kind, colon, number = text.partition(":")
-    is_valid = number.isdecimal() and 0 < int(number) <= 1000 if colon else kind == "reliable"
-    if kind not in ASSUMPTIONS["radio"] or not is_valid or (kind == "reliable" and colon):
+    has_valid_limit = number.isdecimal() and 0 < int(number) <= 1000
+    is_valid = not colon if kind == "reliable" else has_valid_limit
+    if kind not in ASSUMPTIONS["radio"] or not is_valid:
         raise UsageError(
             f"--radio {text!r}: expected reliable, detected:N or silent:N, where N (1 to 1000) is"
             " the maximum number of lost messages"
@@ -74,25 +75,27 @@ def plan_scenarios(
 ) -> Plan:
     """Return the plan of a sweep. `asked` describes its options. Raises UsageError."""
     limits.validate()
-    keys: dict[str, None] = {}
+    keys: dict[str, None] = {}  # an ordered set
 
     def distinct_jobs() -> Iterator[Job]:
         for item in (item for source in sources for item in scenario_inputs(source, axes)):
             data = [item.origin, item.error] if item.config is None else config_to_json(item.config)
             if (key := signature(data, __version__, limits.max_states)) not in keys:
-                yield Job(key, len(keys), item, cost=estimate_seconds(item.config, limits))
+                cost = estimate_seconds(item.config, limits)
+                yield Job(key, number=len(keys), payload=item, cost=cost)
                 keys[key] = None
 
     jobs = JobList(distinct_jobs())
     asked = {**asked, "checksum of the scenarios": signature(*keys)}
-    return Plan(SCENARIOS, asked, jobs, limits, ScenarioChecker(limits, axes.properties))
+    checker = ScenarioChecker(limits, axes.properties)
+    return Plan(kind=SCENARIOS, asked=asked, jobs=jobs, limits=limits, execute=checker)
 
 
 def scenario_inputs(source: Source, axes: Axes) -> Iterator[ScenarioInput]:
     """Yield the configurations of a scenario. One that sets its own losses keeps them."""
     scenario = source.scenario
     if scenario is None:
-        yield ScenarioInput(source.origin, None, error=source.error)
+        yield ScenarioInput(source.origin, config=None, error=source.error)
         return
     radios = (None,) if has_own_losses(scenario) else axes.radios
     for protocol, readings, world, in_flight, bounce, client_links, radio in product(
@@ -143,7 +146,8 @@ def estimate_seconds(config: ScenarioConfig | None, limits: JobLimits) -> float:
     """Estimate a job's duration. Often off by a factor of five, which suffices for ordering."""
     if config is None or config.why_not_applicable() is not None:
         return SECONDS_PER_JOB / 10
-    scenario, free = config.scenario, config.scenario.free
+    scenario = config.scenario
+    free = config.scenario.free
     moves = (
         free.publish
         + 2 * (free.client_moves + free.broker_moves)
@@ -158,6 +162,7 @@ def estimate_seconds(config: ScenarioConfig | None, limits: JobLimits) -> float:
         else sum(len(subscriber.filters) for subscriber in scenario.subscribers)
     )
     lossy = 0.5 * free.losses if config.assume.radio != "reliable" else 0.0
+    # Each source of nondeterminism multiplies the number of states, so it adds to the exponent.
     states: float = 10.0 ** min(
         9.0,
         0.1

@@ -45,7 +45,7 @@ def load_source(target: str) -> Source:
     try:
         return Source(target, load_scenario(target))
     except (FileError, ScenarioError) as error:
-        return Source(target, None, str(error))
+        return Source(target, scenario=None, error=str(error))
 
 
 def generate_sources(

@@ -52,7 +52,8 @@ class ScenarioChecker(JobChecker):
         source: ScenarioInput = job.payload
         if (config := source.config) is None:
             return {"place": source.origin}
-        assume, losses = config.assume, config.scenario.free.losses
+        assume = config.assume
+        losses = config.scenario.free.losses
         return {
             "place": source.origin,
             "scenario": config.scenario.name,
@@ -77,7 +78,8 @@ class ScenarioChecker(JobChecker):
 
     def columns(self, result: Result) -> Row:
         assert isinstance(result.system, ScenarioSystem)
-        config, row = result.system.config, super().columns(result)
+        config = result.system.config
+        row = super().columns(result)
         if result.model is None:
             return row
         for entry in row["traces"]:
@@ -89,7 +91,8 @@ class ScenarioChecker(JobChecker):
 
 def cause_columns(config: ScenarioConfig, result: Result, name: str) -> Row:
     """Return the pseudocode lines that cause a violation, and their hash."""
-    verdict, model = result[name].verdict, result.traces[name].model
+    verdict = result[name].verdict
+    model = result.traces[name].model
     assert isinstance(verdict, Violated)
     cause = worker_caches().causes.cause(config, model, name, verdict.counterexample)
     lines = [*map(str, cause.lines)]

@@ -33,15 +33,15 @@ class Project:
     """A model file, the folders from which it imports, and the modules loaded from them."""
 
     def __init__(self, path: Path, module_name: str, roots: Sequence[Path]) -> None:
-        self.path = path
+        self.path = path  # of the model file
         self.module_name = module_name
         self.origin = str(path)  # identifies the model in traces, even if `path` is a copy
-        self.roots = list(dict.fromkeys(map(str, roots)))
+        self.roots = list(dict.fromkeys(map(str, roots)))  # searched before `sys.path`
         self.fallback_roots = [os.getcwd()]  # searched after the installed packages
-        self.modules: dict[str, ModuleType] = {}
+        self.modules: dict[str, ModuleType] = {}  # kept here between two uses of `imports`
         self.hidden: set[str] = set()  # the caller's top-level modules that it must not see
         self.sources: dict[str, str] = {}  # SHA-256 by module name
-        self.is_active = False
+        self.is_active = False  # inside `imports`, which may be nested
 
     @classmethod
     def from_file(cls, file: str) -> Project:

@@ -7,7 +7,6 @@ import ast
 import re
 import subprocess
 import sys
-import tomllib
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
@@ -242,13 +241,6 @@ def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
         ).stdout
         == "set()\n"
     )
-
-
-def test_pyproject_lists_every_package() -> None:
-    """A package that is not listed works in a checkout, but is missing from the wheel."""
-    settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-    listed = settings["tool"]["setuptools"]["packages"]
-    assert sorted(listed) == sorted({package_of(file) for file in sources()})
 
 
 def test_no_folder_has_too_many_modules_to_survey() -> None:

@@ -1,6 +1,10 @@
 """Blocks of bit-packed state vectors: the unit of the shuffle and of frontier files.
 
 One block is one row of an Arrow table, so Spark never handles individual states.
+
+A state is a vector of value IDs, but each process interns values under its own IDs. So a block
+uses the shared IDs of `values`, and carries inline the values that have none yet. Any process that
+knows the shared values can decode it, and blocks can be joined without deserializing a value.
 """
 
 from __future__ import annotations
@@ -99,13 +103,13 @@ class Block:
         """Return a block with only the selected states."""
         flags = self.flags[indices] if len(self.flags) else self.flags
         return Block(
-            self.fingerprints[indices],
-            self.labels[indices],
-            flags,
-            self.words[indices],
-            self.widths,
-            self.shared_counts,
-            self.extra_values,
+            fingerprints=self.fingerprints[indices],
+            labels=self.labels[indices],
+            flags=flags,
+            words=self.words[indices],
+            widths=self.widths,
+            shared_counts=self.shared_counts,
+            extra_values=self.extra_values,
         )
 
 
@@ -115,10 +119,8 @@ def block_from_columns(columns: Mapping[str, Any]) -> Block:
         fingerprints, labels, words = (
             np.frombuffer(columns[name], np.uint64).copy() for name in ("prints", "labels", "words")
         )
-        flags, shared_counts = (
-            np.frombuffer(columns["flags"], np.uint8),
-            np.frombuffer(columns["base"], np.int32),
-        )
+        flags = np.frombuffer(columns["flags"], np.uint8)
+        shared_counts = np.frombuffer(columns["base"], np.int32)
         widths = bytes(columns["widths"])
         if (
             len(labels) != len(fingerprints)
@@ -132,13 +134,13 @@ def block_from_columns(columns: Mapping[str, Any]) -> Block:
             "corrupt block: its column lengths do not match its state count"
         ) from None
     return Block(
-        fingerprints,
-        labels,
-        flags,
-        words,
-        widths,
-        shared_counts,
-        unpack_values(bytes(columns["extra"])),
+        fingerprints=fingerprints,
+        labels=labels,
+        flags=flags,
+        words=words,
+        widths=widths,
+        shared_counts=shared_counts,
+        extra_values=unpack_values(bytes(columns["extra"])),
     )
 
 
@@ -159,7 +161,13 @@ def encode_block(
     words = np.zeros((len(rows), layout.words), np.uint64)
     kernels.pack(rows, block_ids, layout.word, layout.shift, words)
     return Block(
-        fingerprints, labels, flags, words, widths, np.array(shared_counts, np.int32), extra_values
+        fingerprints=fingerprints,
+        labels=labels,
+        flags=flags,
+        words=words,
+        widths=widths,
+        shared_counts=np.array(shared_counts, np.int32),
+        extra_values=extra_values,
     )
 
 
@@ -168,12 +176,11 @@ def decode_block(block: Block, value_ids: ValueIdMap) -> StateVectors:
     local_ids, offsets = value_ids.decoding_table(
         block.shared_counts.tolist(), block.extra_values, block.widths
     )
-    layout, dtype = (
-        packing_for(block.widths),
-        np.uint16 if len(value_ids.tables.values) < 1 << 16 else np.uint32,
-    )
+    layout = packing_for(block.widths)
+    dtype = np.uint16 if len(value_ids.tables.values) < 1 << 16 else np.uint32
     rows = np.empty((len(block), len(block.widths)), dtype)
     kernels.unpack(block.words, layout.word, layout.shift, layout.mask, local_ids, offsets, rows)
+    # The decoding table is padded with -1, which wraps around to the largest unsigned value.
     if len(rows) and rows.max() == np.iinfo(dtype).max:
         raise CorruptDataError("corrupt block: it refers to an unknown value ID")
     return rows
@@ -191,16 +198,18 @@ def concatenate_blocks(blocks: Sequence[Block]) -> Block:
     )
     if all(block.widths == first.widths and not block.extra_values for block in blocks):
         return Block(
-            fingerprints,
-            labels,
-            flags,
-            np.concatenate([block.words for block in blocks]),
-            first.widths,
-            first.shared_counts,
-            [],
+            fingerprints=fingerprints,
+            labels=labels,
+            flags=flags,
+            words=np.concatenate([block.words for block in blocks]),
+            widths=first.widths,
+            shared_counts=first.shared_counts,
+            extra_values=[],
         )
     shared_counts = first.shared_counts.tolist()
-    counts, extra_values, merged_ids = list(shared_counts), [], {}
+    counts = list(shared_counts)
+    extra_values = []
+    merged_ids = {}  # (slot, content key) -> ID in the joined block
     for block in blocks:
         for value in block.extra_values:
             if (value.slot, value.key) not in merged_ids:
@@ -208,12 +217,13 @@ def concatenate_blocks(blocks: Sequence[Block]) -> Block:
                 counts[value.slot] += 1
                 extra_values.append(value)
     widths = bit_widths(counts)
-    layout, words = packing_for(widths), []
+    layout = packing_for(widths)
+    words = []
     for block in blocks:
         if block.widths == widths and not block.extra_values:
             words.append(block.words)
             continue
-        id_map = [[*range(count)] for count in shared_counts]
+        id_map = [[*range(count)] for count in shared_counts]  # [slot][old ID] -> new ID
         for value in block.extra_values:
             id_map[value.slot].append(merged_ids[value.slot, value.key])
         offsets = np.cumsum([0, *map(len, id_map)])[:-1].astype(np.int64)
@@ -232,11 +242,11 @@ def concatenate_blocks(blocks: Sequence[Block]) -> Block:
             words[-1],
         )
     return Block(
-        fingerprints,
-        labels,
-        flags,
-        np.concatenate(words),
-        widths,
-        first.shared_counts,
-        extra_values,
+        fingerprints=fingerprints,
+        labels=labels,
+        flags=flags,
+        words=np.concatenate(words),
+        widths=widths,
+        shared_counts=first.shared_counts,
+        extra_values=extra_values,
     )

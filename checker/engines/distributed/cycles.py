@@ -41,9 +41,8 @@ from .tasks import EdgeScan, partition_of
 if TYPE_CHECKING:
     from .frontier import DistributedSearch
 
-MAX_PREFILTER_CHANGES = (
-    1 << 6
-)  # Up to this many changes, the scan skips states in which none of them applies.
+# Up to this many changes, the scan skips states in which none of them applies.
+MAX_PREFILTER_CHANGES = 1 << 6
 MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
 
@@ -52,6 +51,8 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
+    # A fingerprint is the XOR of the keys of a state's values, so a change flips the same bits in
+    # every state. The scan recognizes its edges by those bits, without building the successors.
     deltas = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
@@ -69,38 +70,35 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     if not len(fingerprints):
         return no_cycles()
     order = np.lexsort((labels, depths))
-    fingerprints, depths, labels = fingerprints[order], depths[order], labels[order]
+    fingerprints, depths, labels = fingerprints[order], depths[order], labels[order]  # BFS order
     rows = load_state_vectors(search, fingerprints, depths, labels)
-    edges, busy = (
-        protocol_edges(search.expander.search, rows, fingerprints),
-        search.expander.tables.busy.array,
-    )
-    spent = budget_spent(search.expander.search, rows)
     return classify_cycles(
         search.model,
-        edges,
-        spent,
-        rows,
-        busy,
-        lambda i: int(depths[i]),
-        lambda i: search.path(int(depths[i]), int(labels[i])),
+        edges=protocol_edges(search.expander.search, rows, fingerprints),
+        busy=search.expander.tables.busy.array,
+        spent=budget_spent(search.expander.search, rows),
+        rows=rows,
+        depth=lambda i: int(depths[i]),
+        path=lambda i: search.path(int(depths[i]), int(labels[i])),
     )
 
 
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
     """Return the step effects that others can undo, since only those can lie on a cycle."""
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
-    change_index, before, after = [], [], []
+    change_index = []
+    before = []
+    after = []
     for i, change in enumerate(changes):
         for slot, old, new in change:
             change_index.append(i)
             before.append(value_ids.setdefault((slot, old), len(value_ids)))
             after.append(value_ids.setdefault((slot, new), len(value_ids)))
     graph = SlotChanges(
-        np.array(change_index, np.int64),
-        np.arange(len(change_index)),
-        np.array(before, np.int64),
-        np.array(after, np.int64),
+        owner=np.array(change_index, np.int64),
+        change=np.arange(len(change_index)),
+        source=np.array(before, np.int64),
+        target=np.array(after, np.int64),
     )
     reversible = cycle_candidates.reversible_owners(graph, len(changes), len(value_ids))
     return [change for change, keep in zip(changes, reversible.tolist(), strict=True) if keep]
@@ -117,11 +115,10 @@ def states_on_cycles(
     no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
     if not files:
         return no_states
-    table = (
-        search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
-        if edge_count > MAX_DRIVER_EDGES
-        else pq.ParquetDataset(files).read([*columns])
-    )
+    if edge_count > MAX_DRIVER_EDGES:
+        table = search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
+    else:
+        table = pq.ParquetDataset(files).read([*columns])
     source, target, label, depth = (table[name].to_numpy() for name in columns)
     if not len(source):
         return no_states
@@ -130,10 +127,11 @@ def states_on_cycles(
     # A state without outgoing edges lies on no cycle.
     has_successor = states[np.minimum(positions, len(states) - 1)] == target
     order = np.argsort(source_index[has_successor], kind="stable")
-    source_index, target_index = source_index[has_successor][order], positions[has_successor][order]
+    source_index = source_index[has_successor][order]
+    target_index = positions[has_successor][order]
     component = scc.components(source_index, target_index, len(states))
     cyclic = np.bincount(component, minlength=1)[component] > 1
-    cyclic[source_index[source_index == target_index]] = True
+    cyclic[source_index[source_index == target_index]] = True  # self-loops
     selected = first[cyclic]
     return (
         source[selected].view(np.uint64),
@@ -149,26 +147,21 @@ def load_state_vectors(
 
     Raises CorruptDataError, StoreError.
     """
-    partitions, rows = (
-        partition_of(fingerprints, search.partitions),
-        np.empty((len(fingerprints), len(search.model.layout.slots)), np.uint32),
-    )
+    partitions = partition_of(fingerprints, search.partitions)
+    rows = np.empty((len(fingerprints), len(search.model.layout.slots)), np.uint32)
     for depth in np.unique(depths).tolist():
         for partition in range(search.partitions):
-            wanted, file = (
-                np.flatnonzero((depths == depth) & (partitions == partition)),
-                search.frontiers[depth][partition],
-            )
-            for block in (
-                read_frontier(search.folder, file) if len(wanted) and file is not None else ()
-            ):
+            wanted = np.flatnonzero((depths == depth) & (partitions == partition))
+            file = search.frontiers[depth][partition]
+            if file is None or not len(wanted):
+                continue
+            for block in read_frontier(search.folder, file):
                 positions = np.searchsorted(block.labels, labels[wanted])
                 in_block = (positions < len(block)) & (
                     block.labels[np.minimum(positions, len(block) - 1)] == labels[wanted]
                 )
-                rows[wanted[in_block]] = search.expander.to_chunk(
-                    block.take(positions[in_block])
-                ).rows
+                found = block.take(positions[in_block])
+                rows[wanted[in_block]] = search.expander.to_chunk(found).rows
     return rows
 
 
@@ -177,21 +170,19 @@ def protocol_edges(search: CompiledSearch, rows: StateVectors, fingerprints: U64
     is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     order = np.argsort(fingerprints)
     busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
-    states, edges = Chunk(rows, fingerprints.reshape(-1, 1), busy, 0), []
+    states = Chunk(rows, fingerprints.reshape(-1, 1), busy, first=0)
+    edges = []
     for lo in range(0, len(rows), BLOCK_STATES):
-        n = len(batch := states.part(lo, lo + BLOCK_STATES))
+        batch = states.part(lo, lo + BLOCK_STATES)
+        n = len(batch)
         search.expand(batch, np.ones(n, np.uint8))
         candidates = search.candidates
         row, indices = candidates.by_row(n)
-        row, step, successors = (
-            lo + row,
-            candidates.step[indices],
-            candidates.fingerprints[indices, 0],
-        )
-        positions = order[
-            np.minimum(np.searchsorted(fingerprints[order], successors), len(fingerprints) - 1)
-        ]
+        step = candidates.step[indices]
+        successors = candidates.fingerprints[indices, 0]
+        ranks = np.searchsorted(fingerprints[order], successors)
+        positions = order[np.minimum(ranks, len(fingerprints) - 1)]
         inside = is_protocol_step[step] & (fingerprints[positions] == successors)
-        edges.append((row[inside], positions[inside], step[inside]))
+        edges.append((lo + row[inside], positions[inside], step[inside]))
     source, target, steps = (np.concatenate(column) for column in zip(*edges, strict=True))
     return ProtocolEdges(source, target, steps, partial(enabled_steps, search, states))

@@ -85,10 +85,8 @@ def open_cluster(
                     defaults=SETTINGS,
                 )
             )
-            is_local = not is_connect(session) and str(session.sparkContext.master).startswith(
-                "local"
-            )
-            if options.folder is None and not is_local:
+            master = "" if is_connect(session) else str(session.sparkContext.master)
+            if options.folder is None and not master.startswith("local"):
                 raise EngineSetupError(
                     "a Spark cluster needs a folder that all executors can access; pass"
                     " --checkpoint DIR"
@@ -124,13 +122,13 @@ def explore(
         folder = options.folder or stack.enter_context(scratch())
         search = DistributedSearch(
             Replica(model, builder),
-            model_factory,
-            cluster,
-            DistributedManifest(folder.absolute(), options.identity, options.resume),
-            options.folder is not None,
-            max_states,
-            max_depth,
-            first,
+            model_factory=model_factory,
+            cluster=cluster,
+            manifest=DistributedManifest(folder.absolute(), options.identity, options.resume),
+            durable=options.folder is not None,
+            max_states=max_states,
+            max_depth=max_depth,
+            first=first,
         )
         return run_search(search, observe)
 
@@ -158,7 +156,9 @@ def run_search(
         stopped = str(error)
     except KeyboardInterrupt:
         interrupted = True
-    result = make_exploration(search, cycles, complete, interrupted, stopped)
+    result = make_exploration(
+        search, cycles, complete=complete, interrupted=interrupted, stopped=stopped
+    )
     return result if search.model.declares_quiescence else with_diagnosis(result, "")
 
 
@@ -189,18 +189,19 @@ def make_exploration(
 
     `outcome` is that of `check_liveness`.
     """
-    model, cycles = search.model, no_cycles() if isinstance(outcome, Unknown) else outcome
+    model = search.model
+    cycles = no_cycles() if isinstance(outcome, Unknown) else outcome
     failed = None if search.failed is None else search.failure()
     counts = Counts(
-        search.states,
-        int(search.fired.sum()),
-        search.depth,
-        search.quiescent,
-        cycles.unfair,
-        cycles.waiting,
+        states=search.states,
+        transitions=int(search.fired.sum()),
+        depth=search.depth,
+        quiescent=search.quiescent,
+        unfair_cycles=cycles.unfair,
+        waiting_cycles=cycles.waiting,
     )
     counterexamples = search.counterexamples()
-    longer = cycles.liveness.merge_into(counterexamples)
+    not_shortest = cycles.liveness.merge_into(counterexamples)
     verdicts = decide_verdicts(
         model,
         counterexamples,
@@ -216,21 +217,21 @@ def make_exploration(
             verdicts[prop.name] = Unknown(NO_RECURRENCE)
         elif prop.kind in LIVENESS_KINDS and isinstance(outcome, Unknown):
             if prop.name in counterexamples:
-                longer |= {prop.name}  # a lasso may be shorter
+                not_shortest |= {prop.name}  # a lasso may be shorter
             else:
                 verdicts[prop.name] = outcome
     unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
     return Exploration(
-        counts,
-        verdicts,
-        complete,
-        interrupted,
-        monotonic() - search.start_time,
-        count_by_action(model, search.fired.tolist()),
-        unfired,
-        failed,
-        stopped,
-        collision_bound(search.states, 64),
-        not_shortest=longer,
+        counts=counts,
+        verdicts=verdicts,
+        complete=complete,
+        interrupted=interrupted,
+        seconds=monotonic() - search.start_time,
+        steps_by_action=count_by_action(model, search.fired.tolist()),
+        unfired=unfired,
+        failed=failed,
+        stopped=stopped,
+        collision_bound=collision_bound(search.states, 64),
+        not_shortest=not_shortest,
         bounded=search.bounded,
     )

@@ -1,5 +1,9 @@
 """Successor generation in one executor process.
 
+The compiled engine generates the successors, but its visited set is not used: only the partition
+that owns a successor knows whether it is new. To keep the shuffle small, a task drops those that it
+finds in a lossy cache of the fingerprints that it has sent. A miss only sends a duplicate.
+
 The model and the compiled engine's memoization tables are kept between tasks.
 """
 
@@ -48,13 +52,15 @@ class Expander:
     def __init__(self, replica: Replica) -> None:
         load()
         model = replica.model
-        self.replica, self.model = replica, model
-        self.search = CompiledSearch(checked_on_discovery(model), None, None, False)
+        self.replica = replica
+        self.model = model
+        self.search = CompiledSearch(checked_on_discovery(model))
         self.tables = self.search.tables
         if not model.declares_quiescence:
             assert not self.tables.values
             self.tables.fingerprints = PortableFingerprints(replica.codec)
-        self.value_ids, self.loaded_value_files = ValueIdMap(self.tables, replica.codec), 0
+        self.value_ids = ValueIdMap(self.tables, replica.codec)
+        self.loaded_value_files = 0
         # The steps whose effects are recorded for `cycles`, which networks do not use.
         self.is_protocol_step = np.array(
             [model.declares_quiescence and step.kind is StepKind.PROTOCOL for step in model.steps],
@@ -62,45 +68,38 @@ class Expander:
         )
         # Process-local hash of a firing -> (change ID, change).
         self._change_by_firing: dict[int, tuple[int, Change]] = {}
-        self.start_task((), (), 0)
+        self.start_task(known_changes=(), violated=(), estimated_states=0)
 
     def start_task(
         self, known_changes: Iterable[int], violated: Sequence[int], estimated_states: int
     ) -> None:
         """Reset the per-task state. Properties whose index is in `violated` are skipped."""
-        self.search.failed, self.search.violations = None, {}
+        self.search.failed = None
+        self.search.violations = {}
         self.search.active[:] = 1
         self.search.active[list(violated)] = 0
         self.quiescence = self.search.quiescence = QuiescenceChecker(self.model)
         self.quiescence.violations = {self.model.properties[prop].name: 0 for prop in violated}
         self.fired = np.zeros(len(self.model.steps), np.int64)
         self.changes: dict[int, Change] = {}  # newly seen in this task, by change ID
-        bits = max(
-            SENT_CACHE_BITS[0], min(SENT_CACHE_BITS[-1], (4 * estimated_states).bit_length())
-        )
-        self.sent, self.sent_shift = np.zeros(1 << bits, np.uint64), np.uint64(64 - bits)
+        wanted_bits = (4 * estimated_states).bit_length()
+        bits = max(SENT_CACHE_BITS[0], min(SENT_CACHE_BITS[-1], wanted_bits))
+        self.sent = np.zeros(1 << bits, np.uint64)
+        self.sent_shift = np.uint64(64 - bits)
         self._known_changes = frozenset(known_changes)
-        self._index_firings(
-            np.array(
-                [
-                    firing
-                    for firing, (key, _) in self._change_by_firing.items()
-                    if key in self._known_changes
-                ],
-                np.uint64,
-            )
-        )
+        known_firings = [
+            firing
+            for firing, (identifier, _) in self._change_by_firing.items()
+            if identifier in self._known_changes
+        ]
+        self._index_firings(np.array(known_firings, np.uint64))
 
     def _index_firings(self, firings: U64) -> None:
-        """Rebuild the hash set with which the kernel skips step effects that are already
-        recorded.
-        """
+        """Rebuild the hash set with which the kernel skips step effects already recorded."""
         capacity = 1 << max(16, (8 * len(firings)).bit_length())
-        self._table, self._shift = (
-            np.zeros(capacity, np.uint64),
-            np.uint64(64 - (capacity.bit_length() - 1)),
-        )
-        kernels.insert_firings(firings, self._table, self._shift)
+        self._firing_set = np.zeros(capacity, np.uint64)
+        self._firing_shift = np.uint64(64 - (capacity.bit_length() - 1))
+        kernels.insert_firings(firings, self._firing_set, self._firing_shift)
         self._recorded_firings = firings
 
     def to_chunk(self, block: Block) -> Chunk:
@@ -108,7 +107,7 @@ class Expander:
         rows = decode_block(block, self.value_ids)
         busy = np.empty(len(rows), np.uint16)
         kernels.count_busy(rows, self.tables.busy.array, busy)
-        return Chunk(rows, block.fingerprints.reshape(-1, 1), busy, 0)
+        return Chunk(rows, block.fingerprints.reshape(-1, 1), busy, first=0)
 
     def expand(
         self, batch: Chunk, labels: U64, shared_counts: Sequence[int]
@@ -119,21 +118,23 @@ class Expander:
         new, (property, label, predicate) for the first violation of each property, and the label of
         the step that raised, if any.
         """
-        search, steps = self.search, len(self.model.steps)
+        search = self.search
+        steps = len(self.model.steps)
         self.fired += search.expand(batch, np.ones(len(batch), np.uint8))
-        failed = (
-            None
-            if search.failed is None
-            else int(labels[search.failed[0]]) * steps + search.failed[1]
-        )
+        failed = None
+        if search.failed is not None:
+            failed = int(labels[search.failed[0]]) * steps + search.failed[1]
         if self.model.constraints:
             prune_candidates(search, batch)
         indices, origin, new_labels = self._drop_sent_candidates(batch, labels)
         if self.model.constraints:  # pruned steps now look like self-loops
             kept = search.candidates.fingerprints[indices, 0] != batch.fingerprints[origin, 0]
             indices, origin, new_labels = indices[kept], origin[kept], new_labels[kept]
-        candidates, n, already_violated = search.candidates, len(indices), set(search.violations)
-        candidates.new[:n], candidates.origin[:n] = indices, origin
+        candidates = search.candidates
+        n = len(indices)
+        already_violated = set(search.violations)
+        candidates.new[:n] = indices
+        candidates.origin[:n] = origin
         new = build_new_states(search, batch, candidates, n).states
         violations = [
             (prop, int(new_labels[search.violations[prop][0]]), search.violations[prop][1])
@@ -144,25 +145,26 @@ class Expander:
         if not self.model.declares_quiescence:
             flags[:] = 0
             violations += self._check_quiescent_states(batch, labels)
-        return (
-            encode_block(
-                new.rows, new.fingerprints[:, 0], new_labels, flags, shared_counts, self.value_ids
-            ),
-            violations,
-            failed,
+        block = encode_block(
+            new.rows, new.fingerprints[:, 0], new_labels, flags, shared_counts, self.value_ids
         )
+        return block, violations, failed
 
     def _check_quiescent_states(self, batch: Chunk, labels: U64) -> Iterator[tuple[int, int, int]]:
         """Count the quiescent states of an expanded batch, and yield the new violations there."""
-        search, checker, properties = self.search, self.quiescence, self.model.properties
+        search = self.search
+        checker = self.quiescence
+        properties = self.model.properties
         count = len(batch) if search.failed is None else search.failed[0]
-        known, flags = set(checker.violations), search.candidates.enabled_flags[:count]
+        known = set(checker.violations)
+        flags = search.candidates.enabled_flags[:count]
         checker.check_batch(self.tables.batch, batch.part(0, count), flags)
         for index, prop in enumerate(properties):
             if prop.name in checker.violations and prop.name not in known:
                 label = int(labels[checker.violations[prop.name]])
+                # Sorts after the violations in this state's successors (see AFTER_EXPANSION).
                 last_step = (label + 1) * max(1, len(self.model.steps)) - 1
-                order = index + len(properties) * (prop.kind is PropertyKind.RUN)
+                order = index + len(properties) if prop.kind is PropertyKind.RUN else index
                 yield index, last_step, AFTER_EXPANSION + order
 
     def _drop_sent_candidates(self, batch: Chunk, labels: U64) -> tuple[U32, U32, U64]:
@@ -170,18 +172,21 @@ class Expander:
 
         The effects of protocol steps are recorded for cycle detection, even for dropped successors.
         """
-        candidates, rows, steps = self.search.candidates, len(batch), len(self.model.steps)
+        candidates = self.search.candidates
+        rows = len(batch)
+        steps = len(self.model.steps)
         total = int(candidates.size[:rows].sum())
-        kept, origin, label = (
-            np.empty(total, np.uint32),
-            np.empty(total, np.uint32),
-            np.empty(total, np.uint64),
-        )
+        kept = np.empty(total, np.uint32)
+        origin = np.empty(total, np.uint32)
+        label = np.empty(total, np.uint64)
         fresh, fresh_row = (
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
         )
-        counts, row = np.array([0, 0, len(self._recorded_firings)], np.int64), 0
+        # The kernel updates the sizes of `kept`, `fresh` and the set of firings in `counts`. It
+        # returns early when one of the last two is full, and then continues from `row`.
+        counts = np.array([0, 0, len(self._recorded_firings)], np.int64)
+        row = 0
         while True:
             row = kernels.drop_sent_candidates(
                 row,
@@ -197,8 +202,8 @@ class Expander:
                 steps,
                 self.sent,
                 self.sent_shift,
-                self._table,
-                self._shift,
+                self._firing_set,
+                self._firing_shift,
                 kept,
                 origin,
                 label,
@@ -206,21 +211,21 @@ class Expander:
                 fresh_row,
                 counts,
             )
-            if counts[1]:
-                self._record_changes(batch, fresh[: counts[1]], fresh_row[: counts[1]])
-                counts[1], counts[2] = 0, len(self._recorded_firings)
+            kept_count, fresh_count, _ = counts
+            if fresh_count:
+                self._record_changes(batch, fresh[:fresh_count], fresh_row[:fresh_count])
+                counts[1:] = 0, len(self._recorded_firings)
             if row == rows:
-                return kept[: counts[0]], origin[: counts[0]], label[: counts[0]]
+                return kept[:kept_count], origin[:kept_count], label[:kept_count]
 
     def _record_changes(self, batch: Chunk, indices: U32, origin: U32) -> None:
         """Record how these successors differ from their parents `origin`, for cycle detection."""
-        candidates, key = self.search.candidates, self.tables.key.array[:, 0]
-        firings = (
-            candidates.fingerprints[indices, 0]
-            ^ batch.fingerprints[origin, 0]
-            ^ (candidates.reaction[indices].astype(np.uint64) + np.uint64(1))
-            * kernels.FIRING_MULTIPLIER
-        ) | np.uint64(1)
+        candidates = self.search.candidates
+        key = self.tables.key.array[:, 0]
+        # This must equal `kernels.firing_hash`. It is odd because 0 marks an empty table entry.
+        deltas = candidates.fingerprints[indices, 0] ^ batch.fingerprints[origin, 0]
+        reactions = candidates.reaction[indices].astype(np.uint64) + np.uint64(1)
+        firings = (deltas ^ (reactions * kernels.FIRING_MULTIPLIER)) | np.uint64(1)
         new = np.array([firing not in self._change_by_firing for firing in firings.tolist()], bool)
         after = self._candidate_rows(batch, indices[new], origin[new])
         for firing, parent, successor in zip(
@@ -238,18 +243,17 @@ class Expander:
 
     def _candidate_rows(self, batch: Chunk, indices: U32, origin: U32) -> StateVectors:
         """Build the state vectors of the selected candidates."""
-        n, tables, candidates = len(indices), self.tables.arrays(), self.search.candidates
+        n = len(indices)
+        tables = self.tables.arrays()
+        candidates = self.search.candidates
         dtype = np.promote_types(self.search.row_type(), batch.rows.dtype)
-        out, fingerprints, busy = (
-            np.empty((n, batch.rows.shape[1]), dtype),
-            np.empty((n, 1), np.uint64),
-            np.empty(n, np.uint16),
-        )
-        parent, arrival, suspect = (
-            np.empty(n, np.uint32),
-            np.empty(n, np.uint16),
-            np.empty(n, np.uint8),
-        )
+        out = np.empty((n, batch.rows.shape[1]), dtype)
+        fingerprints = np.empty((n, 1), np.uint64)
+        busy = np.empty(n, np.uint16)
+        # The kernel also fills these, but only the state vectors are needed.
+        parent = np.empty(n, np.uint32)
+        arrival = np.empty(n, np.uint16)
+        suspect = np.empty(n, np.uint8)
         rows = batch.rows.astype(dtype, copy=False)
         materialise(
             tables,
@@ -300,7 +304,11 @@ class Expander:
 
         Such a state has all of that effect's old values. Raises CorruptDataError.
         """
-        rows, offsets, slots, ids = decode_block(block, self.value_ids), [0], [], []
+        # The i-th possible change needs value ids[j] in slots[j], offsets[i] <= j < offsets[i + 1].
+        rows = decode_block(block, self.value_ids)
+        offsets = [0]
+        slots = []
+        ids = []
         id_by_key = [dict(self._keys(slot)) for slot in range(rows.shape[1])]
         for change in changes:
             required = [(slot, id_by_key[slot].get(before, -1)) for slot, before, _ in change]

@@ -21,9 +21,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.engines.compiled.kernels.arrays import (
-    U64,
-)
+from roamcheck.checker.engines.compiled.kernels.arrays import U64
 from roamcheck.checker.engines.compiled.storage.manifest import FOLDERS, MANIFEST, Manifest
 from roamcheck.checker.engines.compiled.storage.store import as_store_error
 from roamcheck.model import formats
@@ -52,7 +50,7 @@ Change = list[tuple[int, int, int]]
 
 
 def write_table(
-    folder: Path, stem: str, table: pa.Table, row_group: int | None = None, durable: bool = False
+    folder: Path, stem: str, table: pa.Table, *, row_group: int | None = None, durable: bool = False
 ) -> FileRef:
     """Write a table to a new, uniquely named file. Raises StoreError."""
     name = f"{stem}-{uuid4().hex[:12]}.parquet"
@@ -81,13 +79,14 @@ def write_table(
 
 def open_parquet(folder: Path, file: FileRef) -> pq.ParquetFile:
     """Open a file after verifying its size. Raises CorruptDataError, StoreError."""
-    path = folder / file[0]
+    name, size = file
+    path = folder / name
     with as_store_error(str(path)):
         if not path.exists():
             raise CorruptDataError(f"{path}: file is missing")
-        if path.stat().st_size != file[1]:
+        if path.stat().st_size != size:
             raise CorruptDataError(
-                f"{path}: expected {file[1]:,} bytes, found {path.stat().st_size:,}"
+                f"{path}: expected {size:,} bytes, found {path.stat().st_size:,}"
             )
     try:
         return pq.ParquetFile(path, page_checksum_verification=True, pre_buffer=False)
@@ -119,7 +118,11 @@ def write_frontier(folder: Path, stem: str, block: Block, durable: bool) -> File
     parts = [block.take(slice(lo, lo + BLOCK_STATES)) for lo in range(0, len(block), BLOCK_STATES)]
     rows = [{"states": len(part), **part.to_columns()} for part in parts]
     return write_table(
-        folder, f"frontier/{stem}", pa.Table.from_pylist(rows, BLOCK_SCHEMA), 1, durable
+        folder,
+        f"frontier/{stem}",
+        pa.Table.from_pylist(rows, BLOCK_SCHEMA),
+        row_group=1,
+        durable=durable,
     )
 
 
@@ -146,8 +149,8 @@ def write_fingerprints(folder: Path, stem: str, fingerprints: U64, durable: bool
         folder,
         f"visited/{stem}",
         pa.table([fingerprints], schema=FINGERPRINT_SCHEMA),
-        FINGERPRINTS_PER_ROW_GROUP,
-        durable,
+        row_group=FINGERPRINTS_PER_ROW_GROUP,
+        durable=durable,
     )
 
 
@@ -161,13 +164,14 @@ def write_values(
     folder: Path, stem: str, values: Sequence[SerializedValue], durable: bool
 ) -> FileRef:
     """Write values of state variables, given in order of cluster-wide ID. Raises StoreError."""
-    slots, keys, data = ([value[i] for value in values] for i in range(3))
+    slots = [value.slot for value in values]
+    keys = [value.key for value in values]
+    data = [value.data for value in values]
     return write_table(
         folder,
         f"tables/{stem}-values",
         pa.table([slots, keys, data], schema=VALUE_SCHEMA),
-        None,
-        durable,
+        durable=durable,
     )
 
 
@@ -185,7 +189,7 @@ def write_changes(folder: Path, stem: str, changes: Mapping[int, Change], durabl
     rows = [(key, *entry) for key, entries in changes.items() for entry in entries or [(-1, 0, 0)]]
     columns = [[row[i] for row in rows] for i in range(4)]
     return write_table(
-        folder, f"tables/{stem}-changes", pa.table(columns, schema=CHANGE_SCHEMA), None, durable
+        folder, f"tables/{stem}-changes", pa.table(columns, schema=CHANGE_SCHEMA), durable=durable
     )
 
 

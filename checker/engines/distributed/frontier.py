@@ -11,7 +11,7 @@ shared value IDs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
 from time import monotonic
 from typing import TYPE_CHECKING, Any
@@ -26,9 +26,10 @@ from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import finite_counterexample
 from roamcheck.checker.spark.failures import package_versions
 from roamcheck.checker.verdicts.verdict import Counterexample, Progress, StepFailed
-from roamcheck.model.interface import Disabled, fire, state_after
+from roamcheck.model.interface import Disabled, Model, PropertyKind, State, fire, state_after
 from roamcheck.nodes.errors import ModelError
 
+from .blocks import Block, encode_block
 from .codec import CorruptDataError
 from .expander import AFTER_EXPANSION, Expander
 from .files import (
@@ -43,7 +44,6 @@ from .files import (
     write_frontier,
     write_values,
 )
-from .initial import Location, admitted_indices, initial_block, initial_violations
 from .replica import NONDETERMINISM_HINT, ModelFactory, Replica
 from .task_errors import raise_reported
 from .tasks import LevelJob, Report, partition_of
@@ -53,6 +53,8 @@ if TYPE_CHECKING:
     from .jobs import SparkCluster
 
 LABEL_LIMIT = 1 << 63  # exclusive
+
+Location = tuple[int, int, int]  # of a violation: depth, label, and order among a state's checks
 
 
 class DistributedSearch:
@@ -70,11 +72,19 @@ class DistributedSearch:
         first: bool = False,
     ) -> None:
         model = self.model = replica.model
-        self.replica, self.model_factory = replica, model_factory
-        self.cluster, self.manifest, self.durable = cluster, manifest, durable
-        self.max_states, self.max_depth, self.first = max_states, max_depth, first
-        self.start_time, self.search_id, self.folder = monotonic(), uuid4().hex, manifest.folder
-        self.expander, self.signature = Expander(replica), replica.signature()
+        self.replica = replica
+        self.model_factory = model_factory
+        self.cluster = cluster
+        self.manifest = manifest
+        self.durable = durable
+        self.max_states = max_states
+        self.max_depth = max_depth
+        self.first = first
+        self.start_time = monotonic()
+        self.search_id = uuid4().hex
+        self.folder = manifest.folder
+        self.expander = Expander(replica)
+        self.signature = replica.signature()
         self.bounded = False  # whether the state constraint has pruned a state
         self.shared = SharedValues(len(model.layout.slots))
         self.partitions = cluster.partitions
@@ -101,7 +111,10 @@ class DistributedSearch:
     @property
     def depth(self) -> int:
         """The depth of the last non-empty BFS level."""
-        return max(0, len(self.levels) - (2 if self.levels and not self.levels[-1] else 1))
+        depth = len(self.levels) - 1
+        if self.levels and self.levels[-1] == 0:  # a complete search ends with an empty level
+            depth -= 1
+        return max(0, depth)
 
     # ---- levels ----------------------------------------------------------------------------------
 
@@ -117,7 +130,10 @@ class DistributedSearch:
 
         resumed = self.manifest.begin()
         self.cluster.require_shared(self.folder)
-        self.resume(resumed) if resumed is not None else self.add_initial_states()
+        if resumed is None:
+            self.add_initial_states()
+        else:
+            self.resume(resumed)
         while self.levels[-1]:
             self.save()
             if self.is_at_limit() or self.is_at_first_violation():
@@ -153,23 +169,25 @@ class DistributedSearch:
         self.bounded = not all(map(model.satisfies_constraints, model.initial_states))
         states = [model.initial_states[index] for index in self.initial]
         self.violations.update(initial_violations(model, states))
+        # The first packing only collects the values. The second uses their new shared IDs.
         self.add_values(initial_block(self.expander, states, self.shared.counts).extra_values, 0)
         block = initial_block(self.expander, states, self.shared.counts)
         owners = partition_of(block.fingerprints, self.partitions)
         files: list[FileRef | None] = []
         for partition in range(self.partitions):
             owned = block.take(np.flatnonzero(owners == partition))
+            if not len(owned):
+                files.append(None)
+                continue
             stem = f"00000-{partition:03}"
-            files.append(
-                write_frontier(self.folder, stem, owned, self.durable) if len(owned) else None
+            files.append(write_frontier(self.folder, stem, owned, self.durable))
+            visited = write_fingerprints(
+                self.folder, stem, np.sort(owned.fingerprints), self.durable
             )
-            self.visited[partition] = (
-                [write_fingerprints(self.folder, stem, np.sort(owned.fingerprints), self.durable)]
-                if len(owned)
-                else []
-            )
+            self.visited[partition] = [visited]
         self.frontiers.append(files)
-        self.levels, self.label_bound = [len(states)], len(states)
+        self.levels = [len(states)]
+        self.label_bound = len(states)
         if model.declares_quiescence:
             self.quiescent = sum(map(model.quiescent, states))
 
@@ -178,31 +196,32 @@ class DistributedSearch:
 
         If the labels (integers that encode paths) would overflow, it replaces them by their ranks.
         """
-        steps, depth = len(self.model.steps), len(self.levels) - 1
+        steps = len(self.model.steps)
+        depth = len(self.levels) - 1
         if self.label_bound * steps > LABEL_LIMIT:
             self.ranked_depths.append(depth)
             self.label_bound = self.levels[-1]
         self.label_bound *= max(1, steps)
-        return self.make_job(depth, bool(self.ranked_depths) and self.ranked_depths[-1] == depth)
+        return self.make_job(depth, rank_labels=depth in self.ranked_depths)
 
     def make_job(self, depth: int, rank_labels: bool = False) -> LevelJob:
         """Return a snapshot of the search for the tasks that expand `depth`."""
         return LevelJob(
-            self.search_id,
-            self.model_factory,
-            self.signature,
-            package_versions(),
-            self.folder,
-            self.cluster.shuffle_keys,
-            depth,
-            tuple(self.frontiers[depth]),
-            tuple(map(tuple, self.visited)),
-            tuple(self.value_files),
-            tuple(self.shared.counts),
-            np.array([*self.changes], np.uint64),
-            tuple(self.violations),
-            rank_labels,
-            self.durable,
+            search_id=self.search_id,
+            model_factory=self.model_factory,
+            signature=self.signature,
+            versions=package_versions(),
+            folder=self.folder,
+            shuffle_keys=self.cluster.shuffle_keys,
+            depth=depth,
+            frontier=tuple(self.frontiers[depth]),
+            visited=tuple(map(tuple, self.visited)),
+            value_files=tuple(self.value_files),
+            shared_counts=tuple(self.shared.counts),
+            known_changes=np.array([*self.changes], np.uint64),
+            violated=tuple(self.violations),
+            rank_labels=rank_labels,
+            durable=self.durable,
         )
 
     def commit_level(self, results: Sequence[tuple[Report, list[SerializedValue]]]) -> None:
@@ -220,47 +239,40 @@ class DistributedSearch:
             self.bounded |= report["bounded"]
             self.replica.observations.merge(report["observations"])
         failures = [report["failed"] for report in reports if report["failed"] is not None]
-        self.record_violations(
-            [
-                (prop, (len(self.levels), label, predicate))
-                for report in reports
-                for prop, label, predicate in report["violations"]
-            ],
-            failures,
-        )
+        depth = len(self.levels)
+        violations = [
+            (prop, (depth, label, predicate))
+            for report in reports
+            for prop, label, predicate in report["violations"]
+        ]
+        self.record_violations(violations, failures)
         if failures:
             label, kind, text = min(failures)
             if not self.is_at_first_violation():
-                self.failed = (len(self.levels), label, f"{kind}: {text}")
+                self.failed = (depth, label, f"{kind}: {text}")
             raise StopSearch
-        depth = len(self.levels)
         self.add_values(chain.from_iterable(extra for _, extra in results), depth)
         self.add_changes(chain.from_iterable(report["changes"] for report in reports), depth)
-        self.frontiers.append(
-            [
-                None
-                if report["frontier"] is None
-                else (report["frontier"][0], report["frontier"][1])
-                for report in reports
-            ]
-        )
+        self.frontiers.append([file_ref(report["frontier"]) for report in reports])
         self.visited = [[(name, size) for name, size in report["visited"]] for report in reports]
         self.fired += np.sum([report["fired"] for report in reports], axis=0)
         self.levels.append(sum(report["states"] for report in reports))
         self.quiescent += sum(report["quiescent"] for report in reports)
-        self.sent_bytes, self.sent_states = (
-            self.sent_bytes + sum(r["bytes"] for r in reports),
-            self.sent_states + sum(r["sent"] for r in reports),
-        )
+        self.sent_bytes += sum(report["bytes"] for report in reports)
+        self.sent_states += sum(report["sent"] for report in reports)
 
     def record_violations(
         self,
         violations: Iterable[tuple[int, Location]],
-        failures: Sequence[Sequence[Any]],
+        failures: Sequence[tuple[int, str, str]],
     ) -> None:
-        """Keep the earliest violation of each property, unless it comes after a failed step."""
+        """Keep the earliest violation of each property, unless it comes after a failed step.
+
+        A failure is the label of the step, and the class name and text of its exception.
+        """
         for prop, location in sorted(violations):
-            if all(location[1] < failed[0] for failed in failures):
+            _, label, _ = location
+            if all(label < failed_label for failed_label, _, _ in failures):
                 self.violations.setdefault(prop, location)
 
     def add_values(self, values: Iterable[SerializedValue], depth: int) -> None:
@@ -334,32 +346,22 @@ class DistributedSearch:
             )
         self.bounded = checkpoint["bounded"]
         self.replica.observations.merge(checkpoint["observations"])
-
-        def file_ref(data: Sequence[Any] | None) -> FileRef | None:
-            return None if data is None else (data[0], data[1])
-
-        self.levels, self.quiescent, self.initial, self.ranked_depths = (
-            checkpoint["levels"],
-            checkpoint["quiescent"],
-            checkpoint["initial"],
-            checkpoint["dense"],
-        )
-        self.fired, self.label_bound, self.sent_bytes, self.sent_states = (
-            np.array(checkpoint["fired"], np.int64),
-            int(checkpoint["bound"]),
-            checkpoint["octets"],
-            checkpoint["sent"],
-        )
+        self.levels = checkpoint["levels"]
+        self.quiescent = checkpoint["quiescent"]
+        self.initial = checkpoint["initial"]
+        self.ranked_depths = checkpoint["dense"]
+        self.fired = np.array(checkpoint["fired"], np.int64)
+        self.label_bound = int(checkpoint["bound"])
+        self.sent_bytes = checkpoint["octets"]
+        self.sent_states = checkpoint["sent"]
         self.violations = {
             prop: (depth, label, predicate)
             for prop, (depth, label, predicate) in checkpoint["found"]
         }
         self.frontiers = [[file_ref(data) for data in files] for files in checkpoint["frontiers"]]
         self.visited = [[(name, size) for name, size in files] for files in checkpoint["visited"]]
-        self.value_files, self.change_files = (
-            [(name, size) for name, size in checkpoint["values"]],
-            [(name, size) for name, size in checkpoint["changes"]],
-        )
+        self.value_files = [(name, size) for name, size in checkpoint["values"]]
+        self.change_files = [(name, size) for name, size in checkpoint["changes"]]
         for name in self.live_files():
             if not (self.folder / name).exists():
                 raise CorruptDataError(f"{self.folder / name}: file is missing")
@@ -374,13 +376,15 @@ class DistributedSearch:
     # ---- results ---------------------------------------------------------------------------------
 
     def progress(self) -> Progress:
-        counts = self.states, int(self.fired.sum()), self.levels[-1], self.depth
         return Progress(
-            *counts,
-            monotonic() - self.start_time,
-            sum(self.shared.counts),
-            self.expander.tables.entry_count,
-            estimate_total_states(self.levels),
+            states=self.states,
+            transitions=int(self.fired.sum()),
+            frontier=self.levels[-1],
+            depth=self.depth,
+            seconds=monotonic() - self.start_time,
+            values=sum(self.shared.counts),
+            answers=self.expander.tables.entry_count,
+            expected=estimate_total_states(self.levels),
         )
 
     def path(self, depth: int, label: int) -> tuple[int, tuple[int, ...]]:
@@ -393,7 +397,7 @@ class DistributedSearch:
             label, step = divmod(label, max(1, len(self.model.steps)))
             steps.append(step)
             depth -= 1
-            if depth in self.ranked_depths:
+            if depth in self.ranked_depths:  # `label` is a rank: find the label of that rank
                 labels = [
                     read_labels(self.folder, file)
                     for file in self.frontiers[depth]
@@ -407,12 +411,16 @@ class DistributedSearch:
 
         With `first`, later violations are omitted. The checkpoint keeps them for a resumed search.
         """
-        result, last = {}, self.stopping_point()
+        result = {}
+        last = self.stopping_point()
         for index, location in self.violations.items():
             if last is None or location <= last:
-                prop, (depth, label, predicate) = self.model.properties[index], location
+                prop = self.model.properties[index]
+                depth, label, predicate = location
                 initial, steps = self.path(depth, label)
-                path = initial, steps[:-1] if predicate >= AFTER_EXPANSION else steps
+                if predicate >= AFTER_EXPANSION:  # the last step only orders the violation
+                    steps = steps[:-1]
+                path = initial, steps
                 result[prop.name] = finite_counterexample(self.model, path, prop.predicates)
         return result
 
@@ -429,3 +437,53 @@ class DistributedSearch:
         except Exception as raised:
             cause = raised
         return StepFailed(self.model.steps[step], step, initial, tuple(steps), cause)
+
+
+def file_ref(data: Sequence[Any] | None) -> FileRef | None:
+    """Restore a file reference from JSON, which has turned it into a list."""
+    return None if data is None else (data[0], data[1])
+
+
+# ---- initial states ------------------------------------------------------------------------------
+
+
+def admitted_indices(model: Model) -> list[int]:
+    """Return the indices of the distinct initial states that satisfy the state constraint."""
+    first: dict[State, int] = {}
+    for index, state in enumerate(model.initial_states):
+        first.setdefault(state, index)
+    return [index for state, index in first.items() if model.satisfies_constraints(state)]
+
+
+def initial_violations(model: Model, states: Sequence[State]) -> Iterator[tuple[int, Location]]:
+    """Yield the index of each property that one of `states` violates, and the first location."""
+    kinds = [kinds_checked_on_discovery(model, state) for state in states]
+    for index, prop in enumerate(model.properties):
+        for label, state in enumerate(states):
+            results = (p.check(tuple(state[slot] for slot in p.reads)) for p in prop.predicates)
+            if prop.kind in kinds[label] and any(result is not None for result in results):
+                yield index, (0, label, index)
+                break
+
+
+def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]:
+    """Return the kinds of property that apply to `state` before it has been expanded."""
+    if not model.declares_quiescence:
+        return [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
+    kinds = [PropertyKind.EVERY_STATE]
+    if model.quiescent(state):
+        kinds.append(PropertyKind.QUIESCENT)
+        if model.spent(tuple(state[slot] for slot in model.budget)):
+            kinds.append(PropertyKind.RUN)
+    return kinds
+
+
+def initial_block(expander: Expander, states: Sequence[State], shared_counts: list[int]) -> Block:
+    """Pack the states, labelled by their position."""
+    tables = expander.tables
+    ids = [tables.row(state) for state in states]
+    rows = np.array(ids, expander.search.row_type()).reshape(len(states), len(shared_counts))
+    fingerprints = np.bitwise_xor.reduce(tables.key.array[rows, 0], axis=1)
+    labels = np.arange(len(rows), dtype=np.uint64)
+    flags = np.empty(0, np.uint8)
+    return encode_block(rows, fingerprints, labels, flags, shared_counts, expander.value_ids)

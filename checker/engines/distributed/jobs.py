@@ -94,12 +94,10 @@ class SparkCluster:
 
     def scan(self, task: EdgeScan) -> list[Report]:
         """Scan all states for edges that may lie on a cycle. Raises StoreError."""
-        return [
-            report
-            for report, _ in self._collect_reports(
-                lambda: self._partition_numbers().mapInArrow(partial(scan, task), RESULT_DDL)
-            )
-        ]
+        results = self._collect_reports(
+            lambda: self._partition_numbers().mapInArrow(partial(scan, task), RESULT_DDL)
+        )
+        return [report for report, _ in results]
 
     def trim_edges(self, files: Iterable[str], max_edges: int) -> pa.Table:
         """Repeatedly drop edges without a predecessor or a successor, and return the rest.
@@ -110,28 +108,32 @@ class SparkCluster:
 
         def trim() -> pa.Table:
             edges = self.session.read.parquet(*names)
-            counts = [edges.count()]
-            while counts[-1] > max_edges and (len(counts) < 2 or 10 * counts[-1] < 9 * counts[-2]):
-                sources, targets = (
-                    edges.selectExpr("source as target").distinct(),
-                    edges.selectExpr("target as source").distinct(),
-                )
+            count = edges.count()
+            is_shrinking = True
+            while count > max_edges and is_shrinking:
+                # The columns are renamed for the joins: a target must be some edge's source.
+                sources = edges.selectExpr("source as target").distinct()
+                targets = edges.selectExpr("target as source").distinct()
                 edges = (
                     edges.join(sources, "target", "left_semi")
                     .join(targets, "source", "left_semi")
                     .localCheckpoint()
                 )
-                counts.append(edges.count())
+                remaining = edges.count()
+                is_shrinking = 10 * remaining < 9 * count
+                count = remaining
             return edges.toArrow()
 
         return self._run_interruptibly(trim)
 
     def _partition_numbers(self) -> DataFrame:
+        """Return a frame with one row per Spark partition, which holds that partition's number."""
         return self.session.range(0, self.partitions, 1, self.partitions)
 
     def _collect_reports(
         self, frame: Callable[[], DataFrame]
     ) -> list[tuple[Report, list[SerializedValue]]]:
+        """Run the job that `frame` builds. Returns each report with its new slot values."""
         rows = self._run_interruptibly(lambda: frame().collect())
         return [(json.loads(row["report"]), unpack_values(bytes(row["extra"]))) for row in rows]
 

@@ -23,7 +23,9 @@ from .frontier import DistributedSearch
 from .replica import NONDETERMINISM_HINT
 
 # Estimates of the peak memory, including temporary arrays.
-BYTES_PER_EDGE, BYTES_PER_STATE, BYTES_PER_SLOT = 64, 96, 12
+BYTES_PER_EDGE = 64
+BYTES_PER_STATE = 96
+BYTES_PER_SLOT = 12
 
 
 def required_bytes(search: DistributedSearch) -> int:
@@ -34,7 +36,7 @@ def required_bytes(search: DistributedSearch) -> int:
 
 def check_on_driver(search: DistributedSearch) -> LivenessResult:
     """Check liveness on the expanded levels. Raises MemoryError if they do not fit."""
-    ends = [*accumulate(search.levels[:-1])]
+    ends = [*accumulate(search.levels[:-1])]  # by depth: the index after its last state
     if not has_liveness(search.model) or not ends:
         return LivenessResult()
     if required_bytes(search) > available():
@@ -42,11 +44,11 @@ def check_on_driver(search: DistributedSearch) -> LivenessResult:
     states, labels = load_expanded_states(search)
     graph = ArrayGraph(
         search.model,
-        search.expander.tables.values,
-        states.rows,
-        regenerate_edges(search, states),
-        lambda state: bisect_right(ends, state),
-        lambda state: search.path(bisect_right(ends, state), int(labels[state])),
+        values=search.expander.tables.values,
+        rows=states.rows,
+        edges=regenerate_edges(search, states),
+        depth=lambda state: bisect_right(ends, state),
+        path=lambda state: search.path(bisect_right(ends, state), int(labels[state])),
     )
     return check_liveness(graph, search.bounded)
 
@@ -58,20 +60,27 @@ def load_expanded_states(search: DistributedSearch) -> tuple[Chunk, U64]:
         for file in filter(None, files):
             check_interrupt()
             for block in read_frontier(search.folder, file):
-                chunk, depths = search.expander.to_chunk(block), np.full(len(block), depth)
+                chunk = search.expander.to_chunk(block)
+                depths = np.full(len(block), depth)
                 parts.append((chunk.rows, chunk.fingerprints, chunk.busy, block.labels, depths))
     rows, fingerprints, busy, labels, depths = map(np.concatenate, zip(*parts, strict=True))
     order = np.lexsort((labels, depths))
-    return Chunk(rows[order], fingerprints[order], busy[order], 0), labels[order]
+    return Chunk(rows[order], fingerprints[order], busy[order], first=0), labels[order]
 
 
 def regenerate_edges(search: DistributedSearch, states: Chunk) -> EdgeArrays:
-    """Expand `states` again and return their edges."""
-    local, fired = search.expander.search, np.zeros_like(search.fired)
+    """Expand `states` again and return their edges. A successor outside `states` is -1.
+
+    Raises ModelError if the steps differ from those that the executors took.
+    """
+    local = search.expander.search
+    fired = np.zeros_like(search.fired)
     recording = RecordedGraph(search.model)
     order = np.argsort(states.fingerprints[:, 0]).astype(np.int32)
     known = states.fingerprints[order, 0]
-    may_leave, is_closed = search.bounded or search.levels[-1] > 0, True
+    # An edge may leave `states` only for a pruned state or for the level that was not expanded.
+    may_leave = search.bounded or search.levels[-1] > 0
+    is_closed = True
     for first in range(0, len(states), BLOCK_STATES):
         check_interrupt()
         batch = states.part(first, first + BLOCK_STATES)

@@ -50,6 +50,7 @@ class Replica:
 
     @classmethod
     def build(cls, factory: ModelFactory) -> Replica:
+        """Build an executor's copy from a factory, which returns a model or a whole system."""
         built = factory()
         if isinstance(built, Model):
             return cls(built)
@@ -124,7 +125,8 @@ def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], li
     assert isinstance(system, NetworkSystem)
     changes: dict[str, Any] = {} if links == system.network.links else {"links": links}
     for name, keys in declaration_order(system.network).items():
-        if keys != (wanted := order.get(name, [])) and sorted(keys) == sorted(wanted):
+        wanted = order.get(name, [])
+        if keys != wanted and sorted(keys) == sorted(wanted):
             items = getattr(system.network, name)
             ordered = sorted(items, key=lambda item: wanted.index(order_key(item)))
             changes[name] = (

@@ -26,6 +26,7 @@ def raise_reported(reports: Iterable[Mapping[str, Any]]) -> None:
     for report in reports:
         if "error" in report:
             cls, args, attributes = pickle.loads(bytes.fromhex(report["error"]))
+            # Unpickling the error itself would call `cls(*args)`, which not every class accepts.
             error = cls.__new__(cls, *args)
             vars(error).update(attributes)
             raise error

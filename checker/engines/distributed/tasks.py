@@ -21,10 +21,7 @@ import numpy as np
 import pyarrow as pa
 
 from roamcheck.checker.engines.compiled.kernels import frontier as kernels
-from roamcheck.checker.engines.compiled.kernels.arrays import (
-    U16,
-    U64,
-)
+from roamcheck.checker.engines.compiled.kernels.arrays import U16, U64
 from roamcheck.checker.engines.compiled.warmup import TWO_STATES, load
 from roamcheck.checker.spark.failures import require_same_versions
 
@@ -92,10 +89,9 @@ class LevelJob:
             for file in self.value_files[expander.loaded_value_files :]:  # the list is append-only
                 expander.value_ids.add_shared(read_values(self.folder, file))
                 expander.loaded_value_files += 1
-        states = self.frontier[partition]
-        expander.start_task(
-            self.known_changes, self.violated, 0 if states is None else states[1] // 32
-        )
+        frontier = self.frontier[partition]
+        file_size = 0 if frontier is None else frontier[1]
+        expander.start_task(self.known_changes, self.violated, estimated_states=file_size // 32)
         gc.freeze()  # Spark runs the collector after every task; exempt the tables
         return expander
 
@@ -127,13 +123,12 @@ def expand(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
 
 def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
     """Yield the successor candidates of one partition's frontier, then its report."""
-    file, report = (
-        job.frontier[partition],
-        Report(part=partition, violations=[], failed=None, sent=0, bytes=0),
-    )
+    file = job.frontier[partition]
+    report = Report(part=partition, violations=[], failed=None, sent=0, bytes=0)
     expander = job.expander(partition)
     if file is not None:
-        ranks, offset = label_ranks(job, partition) if job.rank_labels else None, 0
+        ranks = label_ranks(job, partition) if job.rank_labels else None
+        offset = 0
         for block in read_frontier(job.folder, file):
             labels = block.labels if ranks is None else ranks[offset : offset + len(block)]
             with expander.replica.imports(), as_model_error():
@@ -143,16 +138,15 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
             report["violations"] += violations
             offset += len(block)
             batch = block_batch(job, candidates)
-            report["sent"], report["bytes"] = (
-                report["sent"] + len(candidates),
-                report["bytes"] + batch.nbytes,
-            )
+            report["sent"] += len(candidates)
+            report["bytes"] += batch.nbytes
             yield batch
             if failed is not None:
                 cause = expander.tables.causes[failed % len(expander.model.steps)]
                 report["failed"] = (failed, type(cause).__name__, str(cause))
                 break
-    report["quiescent"], report["bounded"] = expander.quiescence.states, expander.quiescence.bounded
+    report["quiescent"] = expander.quiescence.states
+    report["bounded"] = expander.quiescence.bounded
     report["observations"] = expander.replica.observations.collect()
     report["fired"] = expander.fired.tolist()
     report["changes"] = [*expander.changes.items()]
@@ -172,9 +166,9 @@ def label_ranks(job: LevelJob, partition: int) -> U64:
 
 def partition_of(fingerprints: U64, partitions: int) -> U16:
     """Return the partition that owns each fingerprint."""
-    return ((fingerprints >> np.uint64(32)) * np.uint64(partitions) >> np.uint64(32)).astype(
-        np.uint16
-    )
+    # Scale the upper 32 bits to [0, partitions), which needs no division.
+    upper = fingerprints >> np.uint64(32)
+    return ((upper * np.uint64(partitions)) >> np.uint64(32)).astype(np.uint16)
 
 
 def block_batch(job: LevelJob, candidates: Block) -> pa.RecordBatch:
@@ -214,21 +208,14 @@ def merge(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
             if batch.column("report")[i].is_valid:
                 reports[partition] = json.loads(batch.column("report")[i].as_py())
             else:
-                blocks.setdefault(partition, []).append(
-                    block_from_columns(
-                        {name: batch.column(name)[i].as_buffer() for name in BLOCK_COLUMNS}
-                    )
-                )
-    for partition, report in reports.items():
+                columns = {name: batch.column(name)[i].as_buffer() for name in BLOCK_COLUMNS}
+                blocks.setdefault(partition, []).append(block_from_columns(columns))
 
-        def merged(
-            job: LevelJob, partition: int, report: Report = report
-        ) -> Iterator[pa.RecordBatch]:
-            yield merge_partition(job, partition, blocks.pop(partition, []), report)
+    def merged(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
+        yield merge_partition(job, partition, blocks.pop(partition, []), reports[partition])
 
-        yield from with_errors_reported(
-            merged, job, partition, lambda report: result_batch(report, b"")
-        )
+    for partition in reports:
+        yield from with_errors_reported(merged, job, partition, result_batch)
 
 
 def merge_partition(
@@ -245,16 +232,16 @@ def merge_partition(
         "visited": job.visited[partition],
     }
     if not blocks or "error" in report:
-        return result_batch(report, b"")
+        return result_batch(report)
     block = concatenate_blocks(blocks)
-    blocks.clear()
+    blocks.clear()  # frees their memory
     selected = np.empty(len(block), np.int64)
-    selected = selected[
-        : kernels.select_least_labels(
-            block.fingerprints, block.labels, np.argsort(block.fingerprints), selected
-        )
-    ]
-    fingerprints, is_visited = block.fingerprints[selected], np.zeros(len(selected), np.uint8)
+    count = kernels.select_least_labels(
+        block.fingerprints, block.labels, np.argsort(block.fingerprints), selected
+    )
+    selected = selected[:count]
+    fingerprints = block.fingerprints[selected]
+    is_visited = np.zeros(len(selected), np.uint8)
     for run in chain.from_iterable(
         read_fingerprints(job.folder, file) for file in job.visited[partition]
     ):
@@ -286,7 +273,7 @@ def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: U64) 
     return [write_fingerprints(job.folder, stem, merged, job.durable)]
 
 
-def result_batch(report: Report, extra_values: bytes) -> pa.RecordBatch:
+def result_batch(report: Report, extra_values: bytes = b"") -> pa.RecordBatch:
     """Return a row for the driver: a report, and the values that have no shared ID yet."""
     return pa.RecordBatch.from_pylist(
         [{"report": json.dumps(report).encode(), "extra": extra_values}], RESULT_SCHEMA
@@ -313,26 +300,20 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
         expander = job.expander(partition)
         for depth, files in enumerate(task.frontiers):
             file = files[partition]
-            edge_batches = (
-                []
-                if file is None
-                else [
-                    matching_edges(task, expander, block, depth)
-                    for block in read_frontier(job.folder, file)
-                ]
-            )
+            if file is None:
+                continue
+            edge_batches = [
+                matching_edges(task, expander, block, depth)
+                for block in read_frontier(job.folder, file)
+            ]
             table = pa.Table.from_batches(edge_batches, EDGE_SCHEMA)
             if table.num_rows:
                 edges = write_table(job.folder, f"tables/{depth:05}-{partition:03}-edges", table)
-                yield result_batch(
-                    {"part": partition, "edges": edges, "count": table.num_rows}, b""
-                )
+                yield result_batch({"part": partition, "edges": edges, "count": table.num_rows})
 
     for batch in batches:
         for partition in batch.column(0).to_pylist():
-            yield from with_errors_reported(
-                scan_partition, task.job, partition, lambda report: result_batch(report, b"")
-            )
+            yield from with_errors_reported(scan_partition, task.job, partition, result_batch)
 
 
 def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> pa.RecordBatch:
@@ -340,11 +321,10 @@ def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int)
     if task.changes is not None:
         block = block.take(expander.rows_admitting(block, task.changes))
     batch = expander.to_chunk(block)
-    source, target = (
-        expander.edges_with_deltas(batch, task.deltas)
-        if len(batch)
-        else (np.empty(0, np.uint32), np.empty(0, np.uint64))
-    )
+    if len(batch):
+        source, target = expander.edges_with_deltas(batch, task.deltas)
+    else:
+        source, target = np.empty(0, np.uint32), np.empty(0, np.uint64)
     columns = [
         column.view(np.int64)
         for column in (block.fingerprints[source], target, block.labels[source])
@@ -366,7 +346,9 @@ def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[
 def probe_folder(probe: Path, batches: Batches) -> Iterator[pa.RecordBatch]:
     """Yield a row unless this executor sees the driver's file `probe` and can write next to it."""
     is_shared = os.path.exists(probe) and os.access(probe.parent, os.W_OK)
-    yield from (batch for batch in batches if not is_shared)
+    for batch in batches:
+        if not is_shared:
+            yield batch
 
 
 @cache
@@ -374,14 +356,15 @@ def load_distributed_kernels() -> None:
     """Load or compile every kernel of this engine by running it on a two-state model."""
     load()
     expander = Expander(Replica(TWO_STATES))
-    zeros, no_flags = np.zeros(1, np.uint64), np.zeros(0, np.uint8)
+    zeros = np.zeros(1, np.uint64)
+    no_flags = np.zeros(0, np.uint8)
     first = encode_block(
-        np.zeros((1, 1), np.uint16) + expander.tables.intern(0, 0),
-        zeros,
-        zeros,
-        no_flags,
-        [0],
-        expander.value_ids,
+        rows=np.zeros((1, 1), np.uint16) + expander.tables.intern(0, 0),
+        fingerprints=zeros,
+        labels=zeros,
+        flags=no_flags,
+        shared_counts=[0],
+        value_ids=expander.value_ids,
     )
     batch = expander.to_chunk(block_from_columns(first.to_columns()))
     candidates, _, _ = expander.expand(batch, zeros, [0])

@@ -2,6 +2,9 @@
 
 Each process interns values under its own *local IDs*. The driver also assigns *shared IDs*, which
 number the values of a slot in the order in which it received them.
+
+A value gets its shared ID only after the level that finds it, so tasks never wait for each other.
+Until then, it travels inside each block that uses it.
 """
 
 from __future__ import annotations
@@ -12,18 +15,14 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import (
-    I32,
-    I64,
-    U8,
-)
+from roamcheck.checker.engines.compiled.kernels.arrays import I32, I64, U8
 from roamcheck.checker.engines.compiled.tables.content_keys import keys
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.model.interface import Slot
 
 from .codec import CorruptDataError, ValueCodec
 
-VALUE_HEADER = struct.Struct("<HI16s")
+VALUE_HEADER = struct.Struct("<HI16s")  # slot, length of the data, content key
 
 
 class SerializedValue(NamedTuple):
@@ -43,7 +42,8 @@ def pack_values(values: Iterable[SerializedValue]) -> bytes:
 
 def unpack_values(data: bytes) -> list[SerializedValue]:
     """Invert `pack_values`. Raises CorruptDataError."""
-    values, offset = [], 0
+    values = []
+    offset = 0
     try:
         while offset < len(data):
             slot, length, key = VALUE_HEADER.unpack_from(data, offset)
@@ -79,7 +79,8 @@ class ValueIdMap:
     """Maps between shared value IDs and this process's local IDs."""
 
     def __init__(self, tables: Tables, codec: ValueCodec) -> None:
-        self.tables, self.codec = tables, codec
+        self.tables = tables
+        self.codec = codec
         self.local_ids: list[list[int]] = [[] for _ in tables.value_ids]  # [slot][shared ID]
         self._shared_ids = np.full(1 << 10, -1, np.int32)  # [local ID]
 
@@ -96,9 +97,7 @@ class ValueIdMap:
 
     @property
     def shared_ids(self) -> I32:
-        """The cluster-wide ID of each value that this process has interned, or -1 if it has
-        none.
-        """
+        """The shared ID by local ID, or -1. The array grows with the tables, by doubling."""
         missing = len(self.tables.values) - len(self._shared_ids)
         if missing > 0:
             self._shared_ids = np.concatenate(
@@ -107,7 +106,9 @@ class ValueIdMap:
         return self._shared_ids
 
     def serialize(self, local_id: int) -> SerializedValue:
-        slot, value = self.tables.slots[local_id], self.tables.values[local_id]
+        """Return an interned value with its slot and content key. Raises ModelError."""
+        slot = self.tables.slots[local_id]
+        value = self.tables.values[local_id]
         data = self.codec.serialize(value)
         return SerializedValue(slot, struct.pack("<QQ", *keys("", data)), data)
 
@@ -122,10 +123,10 @@ class ValueIdMap:
         """
         block_ids = self.shared_ids[: len(self.tables.values)].copy()
         limits = np.array(shared_counts, np.int32)[self.tables.slots]
-        unknown = np.flatnonzero(
-            (is_used[: len(block_ids)] > 0) & ((block_ids < 0) | (block_ids >= limits))
-        ).tolist()
-        counts, extra_values = list(shared_counts), []
+        is_unshared = (block_ids < 0) | (block_ids >= limits)
+        unknown = np.flatnonzero((is_used[: len(block_ids)] > 0) & is_unshared).tolist()
+        counts = list(shared_counts)
+        extra_values = []
         for local_id in unknown:
             value = self.serialize(local_id)
             block_ids[local_id] = counts[value.slot]

@@ -31,7 +31,12 @@ class SelectedFootprint:
 
 
 def former_keywords(*hints: str, **renamed: str) -> Callable[[Class], Class]:
-    """Let a class accept former names: `renamed` fields, and `hints` that affect only speed."""
+    """Let a class accept former names: `renamed` fields, and `hints` that affect only speed.
+
+    `renamed` maps each old keyword to its field, and the old name stays readable as a property.
+    Keywords in `hints` are ignored. The pair `selector` and `select` becomes the old keyword
+    `fixed`, a footprint.
+    """
 
     def decorate(cls: Class) -> Class:
         init = vars(cls)["__init__"]

@@ -56,13 +56,20 @@ class BranchingAction(ABC):
 
     @abstractmethod
     def apply(self, choice: int, context: StepContext) -> Disabled | None:
-        """Act as the step of one outcome. Raises BranchLimitExceeded."""
+        """Write outcome number `choice` into `context`, or return why it is disabled.
+
+        Raises BranchLimitExceeded if there are more than `limit` outcomes.
+        """
 
     @abstractmethod
     def effects(
         self, footprint: Footprint, message: SlotItem | None, values: Sequence[Value]
     ) -> Effects:
-        """Return at least one result, and possibly more than `limit`."""
+        """Return each outcome's effect, exception or reason for being disabled.
+
+        `values` are those of `footprint.reads`, and `message` is the one being delivered, if any.
+        There is at least one result, and there may be more than `limit`.
+        """
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +109,7 @@ class StepGroup(NamedTuple):
         context = evaluate_step(self.step, footprint, head, values)
         if isinstance(context, Disabled):
             return (context,)
+        # The dequeue of `head` has changed the slot `takes`, so even its old value is a write.
         writes = [
             (slot, context[slot])
             for slot, old in zip(footprint.reads, values, strict=True)
@@ -116,7 +124,11 @@ class StepGroup(NamedTuple):
 
 
 def step_groups(model: Model) -> list[StepGroup]:
-    """Partition the model's steps into groups, in order."""
+    """Partition the model's steps into groups, in order.
+
+    The consecutive steps for the outcomes of one action form a group. Any other step is alone, with
+    a unique key, so that it shares no memoized results.
+    """
     groups = []
     first = 0
     while first < len(model.steps):

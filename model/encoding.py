@@ -177,11 +177,13 @@ def message_from_data(data: object) -> Message:
     for cls, required, allowed in candidates:
         if required <= keys <= allowed:
             return typing.cast(Message, _build_record(cls, (), fields))
+    # No type fits. Report the error for the last one that allows the most of the given keys.
     closest = max(reversed(candidates), key=lambda candidate: len(keys & candidate[2]))[0]
     return typing.cast(Message, _parse_record(closest, (), fields))  # names the bad key
 
 
 def _parse_record(cls: Any, path: tuple[str, ...], data: object) -> object:
+    """Check the keys of `data` and build a `cls` from it. `path` locates it in error messages."""
     table = _require_table(path, data, _field_names(cls) or (), _optional_fields(cls))
     return _build_record(cls, path, table)
 
@@ -212,7 +214,10 @@ def _require_table(
     names: tuple[str, ...] | None,
     optional: frozenset[str] = frozenset(),
 ) -> dict[str, object]:
-    """Return `data` if it is a table with the keys `names` (None: any). Raises InvalidMessage."""
+    """Return `data` if it is a table with the keys `names` (None: any). Raises InvalidMessage.
+
+    Keys in `optional` may be missing. `path` locates the data in error messages.
+    """
     if not isinstance(data, dict):
         raise InvalidMessage(
             path,

@@ -396,6 +396,9 @@ def evaluate_step(
     """Run a step on the values that it reads, and return the updated context or Disabled.
 
     Raises FootprintError if the step leaves `footprint`.
+
+    `values` are those of `footprint.reads`. `head` is the dequeued message; if it is None, the step
+    gets the message that the footprint has selected, if any.
     """
     context = StepContext(
         zip(footprint.reads, values, strict=True), footprint.message if head is None else head

@@ -18,6 +18,9 @@ def materialize(value: Any, where: str, depth: int = 1) -> Any:
     """Return `value` with lazy iterables replaced by lists, `depth` levels deep.
 
     Anything else is returned as it is, and validated when the network is compiled.
+
+    `where` names the argument in errors. Callables are moves or properties, and stay as they are. A
+    set is sorted, unless it is at the last level.
     """
     if not depth or isinstance(value, str | Mapping) or not isinstance(value, Iterable):
         return value

@@ -20,7 +20,11 @@ class StateConstraints:
         self.exceeded: dict[str, set[str]] = {}  # by name, the places at which it pruned
 
     def add(self, name: str, predicates: Iterable[Predicate], place: str = "") -> None:
-        """Add a constraint. `name` completes the phrase "bounded by"."""
+        """Add a constraint. `name` completes the phrase "bounded by".
+
+        A state that violates one of the `predicates` is not expanded. `place`, such as a channel's
+        label, is then recorded in `exceeded`.
+        """
         places = self.exceeded.setdefault(name, set())
 
         def check(predicate: Predicate, values: tuple[Value, ...]) -> Violation | None:
@@ -28,6 +32,7 @@ class StateConstraints:
                 places.add(place)
             return violation
 
+        # Without the shortcut `test`, every evaluation goes through the recording `check`.
         self.predicates += [replace(p, check=partial(check, p), test=None) for p in predicates]
 
     def describe(self) -> str:

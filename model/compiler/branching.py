@@ -53,6 +53,17 @@ class NodeAction(BranchingAction):
         keys: tuple[Hashable, Hashable],
         cache: EffectCache | None,
     ) -> None:
+        """Wrap `act`, a function from (slot values by name, message) to possible outcomes.
+
+        `layout` maps the names of slots (state variables) to their indices, and `footprint` lists
+        those that the action may access. `name` is the action's name in traces, such as "deliver".
+        `limit` is the number of steps allocated to the action, one per outcome; more outcomes than
+        that force a rebuild of the model.
+
+        `cache` stores results for the whole model, or is None. The two `keys` identify this action
+        there: the first when it runs with `footprint`, the second when it runs with a smaller
+        footprint that was chosen for one state.
+        """
         self.layout = layout
         self.name = name
         self.act = act
@@ -60,6 +71,7 @@ class NodeAction(BranchingAction):
         self.limit = limit
         self.key, self.narrowed_key = keys
         self.cache = cache
+        # By input, the fairness key of each outcome.
         self.known_fairness_keys: dict[Hashable, list[Hashable]] = {}
 
         def outcomes(inputs: tuple[Any, ...]) -> Outcomes:
@@ -96,6 +108,11 @@ class NodeAction(BranchingAction):
         return keys
 
     def apply(self, choice: int, context: StepContext) -> Disabled | None:
+        """Write outcome number `choice` (from 0) into `context`, or return why it is disabled.
+
+        `context` holds the values that the step reads, and collects what it sends. Raises
+        BranchLimitExceeded if the action has more outcomes than its `limit` of steps.
+        """
         layout = self.layout
         outcomes = self.outcomes_in(context)
         if len(outcomes) > self.limit:
@@ -118,6 +135,12 @@ class NodeAction(BranchingAction):
     def effects(
         self, footprint: Footprint, message: SlotItem | None, values: Sequence[Value]
     ) -> Effects:
+        """Return, for each outcome, its writes and sends, its exception, or why it is disabled.
+
+        `values` are those of `footprint.reads`, and `message` is the one being delivered, if any.
+        `footprint` is the action's own, or a smaller one for this state, which is cached under
+        `narrowed_key`.
+        """
         cache = self.cache
         reads = footprint.reads
         if cache is not None:
@@ -136,7 +159,11 @@ class NodeAction(BranchingAction):
     def effect(
         self, outcome: Outcome, footprint: Footprint, values: Sequence[Value]
     ) -> Effect | Exception:
-        """Return what an outcome changes, or the exception that its step raises."""
+        """Return what an outcome changes, or the exception that its step raises.
+
+        `values` are the old values of `footprint.reads`. `is_declared` becomes false if the outcome
+        overwrites a slot that it may only test for emptiness, or appends to an undeclared one.
+        """
         if outcome.error is not None:
             return outcome.error
         layout = self.layout
@@ -145,10 +172,12 @@ class NodeAction(BranchingAction):
         is_declared = True
         for k, slot in enumerate(footprint.reads):
             new = layout.unwrap_node(outcome.values[layout.names[slot]])
+            # The dequeue has changed the slot `takes`, so even its old value is a write.
             if new is not values[k] or slot == footprint.takes:
                 writes.append((slot, new))
                 is_declared &= slot not in footprint.emptiness_only
         for name, messages in outcome.appended.items():
+            # No footprint contains -1, so an unknown name counts as undeclared.
             slot = layout.slot.get(name, -1)
             sends.append((slot, tuple(messages)))
             is_declared &= slot in footprint.appends
@@ -163,7 +192,11 @@ def input_key(
     message: object,
     values: Sequence[Value],
 ) -> Hashable:
-    """Return a key for as much of an action's input as it depends on."""
+    """Return a key for as much of an action's input as it depends on.
+
+    `values` are those of the slots `reads`. Of a slot in `emptiness_only`, the key records only
+    whether it is empty.
+    """
     if not emptiness_only:
         return reads, identity(message), *map(identity, values)
     parts = [

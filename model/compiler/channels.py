@@ -66,7 +66,10 @@ def is_overdue(item: Any) -> bool:
 
 
 def append_unordered(value: Value, items: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Return an unordered channel after adding messages and applying removals."""
+    """Return an unordered channel after adding messages and applying removals.
+
+    `items` are messages and `Removal`s. The result is sorted, so that equal multisets are equal.
+    """
     assert isinstance(value, tuple)
     messages = [*value]
     for item in items:

@@ -18,7 +18,11 @@ Queue = tuple[Request, ...]
 
 
 def make_request(sends: Sequence[Open | Close]) -> Request:
-    """Combine one handler's sends. The last send that names a peer decides how its link ends up."""
+    """Combine one handler's sends. The last send that names a peer decides how its link ends up.
+
+    The result is (peers to close first, peers to open), plus a third tuple if some of the opened
+    peers must be closed again.
+    """
     closes: list[str] = []
     opens: list[str] = []
     last = {send.other: send for send in sends}
@@ -32,7 +36,11 @@ def make_request(sends: Sequence[Open | Close]) -> Request:
 
 
 def enqueue(queue: Value, requests: Iterable[Request]) -> Queue:
-    """Append each request, unless it equals the latest pending one that names any of its peers."""
+    """Append each request, unless it equals the latest pending one that names any of its peers.
+
+    A request is a tuple of groups of peers to close or open. `payload` strips the deadlines that it
+    has in timed mode.
+    """
     assert isinstance(queue, tuple)
     for request in requests:
         peers = set(chain(*payload(request)))
@@ -72,6 +80,7 @@ def serve(
     per step; further changes to it stay at the head of the queue.
     """
     closes, opens, afterwards = (tuple(dict.fromkeys(peers)) for peers in parts_of(queue[0]))
+    # A redial closes a link now and opens it in a later step. A deferred close waits for its open.
     redials = [peer for peer in opens if peer in closes and peer in links]
     dials = [peer for peer in opens if peer not in links and peer != node]
     deferred = [peer for peer in afterwards if peer in (*redials, *dials)]

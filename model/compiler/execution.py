@@ -56,6 +56,12 @@ class StepExecution:
         events: Sequence[Event] = (),
         error: Exception | None = None,
     ) -> None:
+        """Begin a step on a copy of `values`, the slots (state variables) that it reads, by name.
+
+        `fork` passes the other parameters to continue a step. `appended` holds the items to add to
+        each slot, `sync_queue` (sender, receiver, message) triples, and `events` the handler calls
+        so far, as (node, handler, arguments).
+        """
         self.layout = layout
         self.values = dict(values)
         self.source = values  # as the step found them
@@ -73,7 +79,11 @@ class StepExecution:
         return branch
 
     def outcome(self, fairness_key: Hashable = None, is_urgent: bool = False) -> Outcome:
-        """Return the step's result. Each `fairness_key` gets its own fairness obligation."""
+        """Return the step's result, after each fault has adjusted it.
+
+        Outcomes with different values of `fairness_key` get separate fairness obligations. With
+        `is_urgent`, time cannot pass while this outcome is possible.
+        """
         for fault in self.layout.faults:
             fault.finish(self)
         appended = self.appended
@@ -91,7 +101,12 @@ class StepExecution:
         settle: bool = True,
         connection: int | None = None,
     ) -> Iterator[StepExecution]:
-        """Yield a branch per outcome of a handler. `settle` also delivers synchronous sends."""
+        """Call the node's handler `event`, and yield one execution per possible outcome.
+
+        With `settle`, the messages that are waiting on synchronous links are delivered too.
+        `connection` is the number of the TCP connection on which the event occurs, if any. Nothing
+        is yielded if the handler defers the event.
+        """
         outcomes = self.layout.react(
             node, self.values[node], event, *arguments, connection=connection or 0
         )
@@ -117,7 +132,11 @@ class StepExecution:
     def call_unrouted(
         self, node: str, event: str, *arguments: Any, connection: int | None = None
     ) -> Sequence[Any]:
-        """Return the sends of a deterministic handler. Crashed or absent nodes are skipped."""
+        """Call the node's deterministic handler `event`, and return its sends without routing them.
+
+        A node that has crashed, or that this step does not read, is skipped. `connection` is the
+        number of the TCP connection on which the event occurs, if any.
+        """
         state = self.values.get(node)
         if state is None or not state.up:
             return ()
@@ -141,7 +160,12 @@ class StepExecution:
             self.append(monitor, ("arrived", sender, to, message))
 
     def send(self, node: str, sends: Sequence[Any]) -> None:
-        """Route a handler's messages, notes and link requests."""
+        """Route a handler's messages, notes and link requests.
+
+        A message is a pair (receiver, message). A `Note` updates another node's ghost state through
+        its `noted` handler. `Raised` stands for an exception in the handler, and cancels the
+        synchronous deliveries that are still pending.
+        """
         if {*map(type, sends)} != {tuple}:  # most handlers send only (receiver, message)
             self.request_links(node, [send for send in sends if isinstance(send, DIALS)])
         for send in sends:
@@ -170,6 +194,7 @@ class StepExecution:
             raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
         if not self.layout.policy.has_dialling:
             raise DiallingDetected
+        # The "wish" slot is the node's queue of link requests.
         self.append(("wish", node, ""), make_request(dials))
 
     def transmit(self, node: str, to: str, message: Any) -> None:
@@ -181,6 +206,8 @@ class StepExecution:
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
         for monitor in self.layout.monitors:
             self.append(monitor, ("sent", node, to, message))
+        # A synchronous link delivers within this step, unless it has failed and the sender has not
+        # noticed yet (the "fallen" flag).
         is_synchronous = (node, to) in self.layout.policy.synchronous
         if is_synchronous and not self.values.get(("fallen", node, to)):
             if to in self.values:
@@ -220,6 +247,7 @@ class StepExecution:
 
     def can_reach(self, node: str, other: str) -> bool:
         """Return whether dialling would succeed."""
+        # A "blocked" slot is set while a partition blocks that direction.
         flags = ("blocked", node, other), ("blocked", other, node)
         return self.values[other].up and not any(map(self.values.get, flags))
 
@@ -236,6 +264,9 @@ class StepExecution:
         """Return Disabled if one of the (node, peer) `ends` has yet to detect a disconnect.
 
         `ends` defaults to both ends of each link that the change closes or opens.
+
+        The slot ("fallen", u, v) is set while u has not noticed that its link to v is down. If the
+        change would reopen that link, the layout is told which node has to wait.
         """
         if ends is None:
             ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]
@@ -249,6 +280,7 @@ class StepExecution:
 
     def return_to_sender(self, node: str, other: str, message: Any) -> None:
         """Pass an undelivered message to the sender's `returned`, now or in a later step."""
+        # The "back" slot, where it exists, queues such messages for a later step.
         if ("back", node, other) not in self.layout.slot:
             self.call(node, "returned", other, message)
         elif self.layout.is_returnable(message):
@@ -260,10 +292,12 @@ class StepExecution:
         Their messages in flight are then returned or lost; after a graceful close they still
         arrive.
         """
+        # An end is a pair (node, peer), which also names the channel from the node to the peer.
         ends = [(node, other) for node, other in ends if node in self.values]
         linked = [(node, other) for node, other in ends if self.values[node].linked(other)]
         for node, other in linked:
             self.values[node] = self.values[node].without_link(other)
+        # Every end runs `link_down` before any send is routed, since routing can call `returned`.
         sent = [(node, self.call_unrouted(node, "link_down", other)) for node, other in linked]
         for node, sends in sent:
             self.send(node, sends)
@@ -284,7 +318,10 @@ class StepExecution:
         yield self
 
     def reset(self, name: str) -> None:
-        """Replace a node's state by its state after a restart."""
+        """Replace a node's state by its state after a restart.
+
+        The slot ORIGIN, if there is one, says which initial state the execution began in.
+        """
         self.events.append((name, "restart", ()))
         self.values[name] = self.layout.restarted_state(
             name, self.values[name], self.values.get(ORIGIN)
@@ -306,7 +343,9 @@ class StepExecution:
         reset and started, new links open, and messages are injected.
         """
         closed = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
+        # Both lists hold ends (node, peer): those that notice in this step, and in a later one.
         now, later = self.layout.split_by_detection(closed, change.cuts)
+        # If the opposite end is flagged, the link had failed before this change.
         already_down = [end for end in later if self.values.get(("fallen", *end[::-1]))]
         self.values |= {("fallen", *end): end not in already_down for end in later}
         self.values |= {("fallen", *end): False for end in now}
@@ -321,6 +360,7 @@ class StepExecution:
         reset = [who for who in change.forgets if self.values[who].up]
         for who in reset:
             self.reset(who)
+            # A reset node has nothing left to notice: drop its link, flag and outgoing messages.
             for end in [end for end in later if end[0] == who]:
                 self.values |= {end: (), ("fallen", *end): False}
                 if self.values[who].linked(end[1]):
@@ -335,6 +375,7 @@ class StepExecution:
         """Call `start` on each node. No synchronous message reaches a node before it starts."""
         branches = [self]
         for done, name in enumerate(nodes, 1):
+            # Hold back synchronous messages while they could reach a node that has yet to start.
             reached = self.layout.synchronous_closure(*nodes[:done])
             settle = not any(
                 v in reached and self.layout.has_handler(v, "start") for v in nodes[done:]
@@ -350,6 +391,11 @@ class StepExecution:
         """Open a change's new links, inject its messages, and yield each resulting branch.
 
         `closed` lists the links that the same change has just taken down.
+
+        In `change.meets` both ends get `link_up`. In `change.opens` the dialler gets `opened`
+        instead, with the peer that the new link replaces: the entry's optional third item, or else
+        the peer that it left in `closed`. `change.follows` calls `opened` for a link that is
+        already up, and `change.tells` holds (receiver, message) pairs from the environment.
         """
         for node, other in [end for u, v in change.meets for end in ((u, v), (v, u))]:
             self.link(node, other)

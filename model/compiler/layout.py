@@ -73,6 +73,13 @@ class NodeLayout(ABC):
         policy: LinkPolicy,
         monitors: Sequence[str] = (),
     ) -> None:
+        """Index the slots (state variables), and classify them by the form of their names.
+
+        `nodes` holds the nodes by name. `monitors` names those that are told of every send and
+        delivery. A slot named (u, v) is the channel from u to v. ("back", u, v) queues u's
+        undelivered messages to v. ("fallen", u, v) is set while u has not noticed that its link to
+        v is down.
+        """
         self.nodes = nodes
         self.names = [*names]
         self.policy = policy
@@ -97,7 +104,16 @@ class NodeLayout(ABC):
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
-        """Call a handler and return each outcome as (state, sends); none if it defers."""
+        """Call one of a node's handlers, and return each of its possible outcomes.
+
+        `event` is the handler's name, such as "receive", and `arguments` are passed to it. `state`
+        is the node's current state, which is not modified. `connection` is the node's number for
+        the TCP connection on which the event occurs, and 0 for other transports.
+
+        An outcome is a pair: the node's new state, and the messages and requests that it sends. A
+        nondeterministic handler has several. There are none if the handler defers the event by
+        returning LATER.
+        """
 
     @abstractmethod
     def timers(self, state: Any) -> Mapping[str, float]:
@@ -128,7 +144,11 @@ class NodeLayout(ABC):
         return outcomes[0]
 
     def append_to_node(self, name: str, value: Value, calls: tuple[Any, ...]) -> Value:
-        """Apply handler calls that were appended to a node's slot. They must not send."""
+        """Return the slot value of node `name` after handler calls that other steps appended to it.
+
+        Each of `calls` is (handler name, *arguments). The handlers may restart timers, but must not
+        send anything else. Raises ModelError if they do.
+        """
         state = before = self.wrap_node(name, value)
         resets = []
         for event, *arguments in calls:
@@ -171,7 +191,11 @@ class NodeLayout(ABC):
         """Return the other slots that are cleared when a node loses its state."""
 
     def fault_reads(self, purpose: str, *pairs: Channel) -> list[SlotName]:
-        """Return the slots that the faults add to a step's reads; see `Fault.reads`."""
+        """Return the slots that a step must also read because of the network's faults.
+
+        `purpose` is what the step does for each (u, v) in `pairs`: "send", "deliver", "relink",
+        "observe" or "crash".
+        """
         return [s for fault in self.faults for pair in pairs for s in fault.reads(purpose, *pair)]
 
     # ---- links -----------------------------------------------------------------------------------
@@ -195,6 +219,7 @@ class NodeLayout(ABC):
         both = [end for u, v in falls for end in ((u, v), (v, u))]
         cut = [end for u, v in cuts for end in ((u, v), (v, u))]
         later = [end for end in both if end not in falls] + cut
+        # An end (node, peer) can be late only if it has a "fallen" flag to remember the failure.
         later = [end for end in later if ("fallen", *end) in self.slot]
         return [end for end in (*both, *cut) if end not in later], later
 
@@ -216,7 +241,7 @@ class NodeLayout(ABC):
 
 
 def has_tag(name: SlotName, *tags: str) -> bool:
-    """Return whether the slot is a bookkeeping slot with one of these tags."""
+    """Return whether the slot's name is a triple (tag, node, peer) with one of these tags."""
     return len(name) == 3 and not isinstance(name, str) and name[0] in tags
 
 

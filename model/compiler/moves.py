@@ -23,7 +23,11 @@ MOVE_SUFFIX = " (move)"
 def move_outcomes(
     factory: StepFactory, move: Move, slots: SlotValues, _: object = None
 ) -> Iterator[Outcome | Disabled]:
-    """Yield the outcomes of a move, or why it is disabled."""
+    """Yield the outcomes of a move, or why it is disabled.
+
+    `slots` holds the values that the move reads. The last parameter is the dequeued message, which
+    a move does not have. A `Tell` without outcomes was deferred by its receiver.
+    """
     execution = factory.layout.begin_step(slots)
     if disabled := unmet_precondition(move, execution):
         yield disabled
@@ -38,6 +42,7 @@ def move_accesses(layout: NodeLayout, move: Move) -> Accesses:
     if not isinstance(move, Crash | Restart):
         return layout.change_accesses(change_of(move))
     reads, appends = layout.handler_accesses(move.who)
+    # A crash clears the node's link requests. A restart reads which initial state to return to.
     own = ("wish", move.who, "") if isinstance(move, Crash) else ORIGIN
     return [*reads, own, *layout.fault_reads("crash", (move.who, move.who))], appends
 
@@ -58,7 +63,10 @@ def apply_move(move: Move, execution: StepExecution) -> Iterator[StepExecution]:
 
 
 def unmet_precondition(move: Move, execution: StepExecution) -> Disabled | None:
-    """Return why a built-in move cannot start, or None."""
+    """Return why a built-in move cannot start, or None.
+
+    The text of a `Disabled` states the condition that is required, not the one that was found.
+    """
     nodes = execution.values
     match move:
         case Restart(node) if nodes[node].up:

@@ -73,6 +73,12 @@ class NetworkCompiler(NetworkLayout):
         has_dialling: bool = False,
         objects: ObjectLayer = NO_OBJECTS,
     ) -> None:
+        """Lay out `net`, given what earlier searches have found it to need.
+
+        `branch_limits` holds the most outcomes seen for each action, and flags such as RESETS (some
+        move resets a node). `has_dialling` says that nodes send `Open` or `Close`. `objects`
+        converts between mutable Python objects and the values that states hold.
+        """
         self.branch_limits = branch_limits
         self.objects = objects
         super().__init__(net, has_dialling, RESETS in branch_limits)
@@ -103,6 +109,9 @@ class NetworkCompiler(NetworkLayout):
         """Request a model rebuild if delivered messages stay on channels (`keeps_delivered`).
 
         Called by code that needs to know exactly which messages are in flight.
+
+        The rebuilt model has explicit duplication steps. PERSISTENT in the branch limits forbids
+        that switch.
         """
         if self.keeps_delivered and PERSISTENT not in self.branch_limits:
             raise BranchLimitExceeded(1, EXPLICIT)
@@ -137,7 +146,11 @@ class NetworkCompiler(NetworkLayout):
     # ---- timers and dialling ---------------------------------------------------------------------
 
     def timeouts(self, node: str) -> Iterator[Step]:
-        """Yield the steps that fire a node's timers."""
+        """Yield the steps that fire a node's timers.
+
+        With a `latency`, durations decide when they fire. Otherwise a timer that is named after a
+        peer waits for the messages in flight between the two, except for `net.early` times.
+        """
         if self.net.latency is not None:
             yield from timed_timeouts(self.factory, node)
             return
@@ -150,6 +163,7 @@ class NetworkCompiler(NetworkLayout):
         """Called when a timer that is named after a peer has to wait for a message in flight."""
         self.observe_channels()
         if isinstance(self.net.early, DefaultBudget):
+            # The user did not choose `early`, so the check may have to warn about its default.
             self.deferred_timers[node] = peer
 
     def relink(self, node: str) -> Iterator[Step]:
@@ -167,6 +181,7 @@ class NetworkCompiler(NetworkLayout):
                 return
             execution = self.begin_step(slots)
             queue = slots[requests]
+            # Part 1 of a request lists the peers to open.
             down = [peer for peer in parts_of(queue[0])[1] if not execution.can_reach(node, peer)]
             change, execution.values[requests] = serve(node, queue, slots[node].links, down)
             is_urgent = is_overdue(queue[0]) and not change.failed_opens
@@ -218,6 +233,7 @@ class NetworkCompiler(NetworkLayout):
                 cost = self.budget_cost("at_most") if kind is StepKind.MAY else None
                 is_numbered = label in labels
                 if kind is StepKind.ENVIRONMENT:
+                    # An entry of `moves` happens once, and only after its predecessor in a list.
                     cost = BudgetCost(index, self.predecessors[index])
                     is_numbered |= not isinstance(move, Move) or self.moves.index(move) != index
                 if is_numbered:
@@ -229,6 +245,7 @@ class NetworkCompiler(NetworkLayout):
                         action, arguments, kind, act, accesses, cost=cost
                     )
                 else:
+                    # A function move's effect is not known in advance, so it may access any slot.
                     input_slot = self.move_input_slot(move)
                     accesses = self.all_accesses()
                     effect = partial(self.change_or_guard, move)
@@ -293,7 +310,11 @@ class NetworkCompiler(NetworkLayout):
         return key == DISTINCT_MESSAGES or any(key == action for action, _ in self.factory.labels)
 
     def with_more_steps(self, model: Model, branch_limits: BranchLimits) -> Model:
-        """Return this compiler's `model` after limits have grown for which `only_adds_steps`."""
+        """Return this compiler's `model` after limits have grown for which `only_adds_steps`.
+
+        Raising such limits adds steps but changes no state or effect, so the slots, initial states
+        and cached effects are kept.
+        """
         self.branch_limits = branch_limits
         self.factory = StepFactory(
             self,
@@ -306,6 +327,7 @@ class NetworkCompiler(NetworkLayout):
 
     def commute(self, slot: Slot, first: Step, second: Step) -> bool:
         """Return whether `slot` is the budget and the two steps spend independent parts of it."""
+        # A step's cost is a pair: the budget's slot, and a `BudgetCost`.
         costs = [step.cost[1] for step in (first, second) if step.cost is not None]
         both_spend = self.names[slot] == BUDGET and len(costs) == 2
         return both_spend and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
@@ -314,6 +336,8 @@ class NetworkCompiler(NetworkLayout):
         """Yield the initial states.
 
         Stored traces number them, so those that differ only in their origin come last.
+
+        The origin is the slot that records which initial nodes a restart returns to.
         """
         seen = set()
         repeats = []
@@ -353,5 +377,7 @@ class NetworkCompiler(NetworkLayout):
             except HandlerError:
                 return False  # the node's timeout step reports it
         name = self.names[slot]
+        # The tags mean: messages to return, an unnoticed disconnect, link requests, and ended TCP
+        # connections.
         is_queue = name in self.channels or has_tag(name, "back", "fallen", "wish", "ended")
         return not (is_queue and value)

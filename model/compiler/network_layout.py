@@ -77,9 +77,16 @@ class NetworkLayout(NodeLayout):
     branch_limits: Mapping[str, int] = MappingProxyType({})
 
     def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
+        """Validate `net`, and work out which links, faults and slots it can ever use.
+
+        `has_dialling` says that nodes send `Open` or `Close`, and `has_resets` that a function move
+        resets a node. Both need extra slots.
+        """
         self.net = net
         self.initial_nodes = validate_network(net)
+        # Memoized handler calls: by input, each outcome as (new state, sends).
         self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
+        # For each one-time move, `predecessors` has the index of the move that it must follow.
         self.moves, self.predecessors = flatten_moves(net.moves)
         self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
         self.may = list(net.may)
@@ -97,6 +104,7 @@ class NetworkLayout(NodeLayout):
         has_function_moves = not all(isinstance(move, Move) for move in moves)
         if has_dialling or has_function_moves:  # either can change any link
             opened = closed = all_links
+        # By node: its initial neighbours, and all that it can ever have. Both include itself.
         self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
         self.possible_peers = adjacency(nodes, [*links, *opened])
         failing = self.possible_links(self.participants) if net.disconnects else []
@@ -106,6 +114,7 @@ class NetworkLayout(NodeLayout):
 
         # `run` always sets `has_dialling`, and cannot rebuild the model when a node is reset.
         has_resets = has_resets or bool(net.crashes) or (has_dialling and has_function_moves)
+        # The nodes that may restart, in a state that depends on the initial state.
         self.origin_nodes = [
             name
             for name in nodes
@@ -140,7 +149,13 @@ class NetworkLayout(NodeLayout):
         return [(u, v) for u, v in combinations(nodes, 2) if v in self.possible_peers[u]]
 
     def slot_names(self, nodes: Collection[str], policy: LinkPolicy) -> list[SlotName]:
-        """Return the slots that the network needs, in the order of the state vector."""
+        """Return the slots that the network needs, in the order of the state vector.
+
+        The tags are "back" for messages waiting to return to their sender, "fallen" for a link
+        failure that one end has not noticed, and "wish" for a node's link requests. GROUND holds
+        the environment's state, BUDGET the remaining moves and faults, and ORIGIN the initial state
+        to which restarts return.
+        """
         net = self.net
         ends = [(u, v) for u in nodes for v in self.possible_peers[u]]
         has_flags = net.world == "real" and net.transport == "link"
@@ -177,6 +192,7 @@ class NetworkLayout(NodeLayout):
     @staticmethod
     def restart_key(node: object) -> object:
         """Return a key that is equal for initial nodes that restart in the same state."""
+        # A node with a `restart` method does not go back to its initial value.
         return None if method_of(node, "restart") else node_identity(node)
 
     def states_before_start(self) -> Iterator[dict[SlotName, Any]]:
@@ -198,6 +214,7 @@ class NetworkLayout(NodeLayout):
             for name, value in ((BUDGET, budget), (GROUND, net.ground))
             if name in shared
         }
+        # Initial states whose nodes restart alike share an origin: the index of the first one.
         origins: dict[object, RestartOrigin] = {}
         for index, nodes in enumerate(self.initial_nodes):
             if self.origin_nodes:
@@ -211,6 +228,7 @@ class NetworkLayout(NodeLayout):
         return self.execution_class(self, values)
 
     def on_waiting_reconnect(self, node_name: str) -> None:
+        """Record that the node could not reopen a link whose failure one end had not noticed."""
         self.events_seen.add((node_name, WAITING_RECONNECT))
 
     def has_handler(self, name: str, method: str) -> bool:
@@ -219,7 +237,11 @@ class NetworkLayout(NodeLayout):
 
     @cached_property
     def send_orders(self) -> dict[str, SendOrder]:
-        """By node, what the network can observe of the order of its sends."""
+        """By node, what the network can observe of the order of its sends.
+
+        The order per receiver matters on FIFO channels. The order between receivers matters for
+        those on synchronous links, and for all if a monitor sees the sends.
+        """
         is_monitored = any(self.has_handler(name, "sent") for name in self.nodes)
         return {
             u: SendOrder(
@@ -232,8 +254,13 @@ class NetworkLayout(NodeLayout):
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
-        """Return `NodeState.react` for this network, memoized by the identity of its inputs."""
+        """Call the node's handler `event`, and return each outcome as (new state, sends).
+
+        There is none if the handler defers the event. `connection` is the number of the event's TCP
+        connection. Results are memoized by the exact value of the inputs.
+        """
         self.events_seen.add((node_name, event))
+        # Handlers cannot see timer countdowns, so drop them and share the cached result.
         state = state.with_clocks() if state.clocks else state
         has_dialling = self.policy.has_dialling
         key = node_name, event, has_dialling, connection, identity(state), encode_tuple(arguments)
@@ -264,6 +291,7 @@ class NetworkLayout(NodeLayout):
         return memoize(call_timers, MAX_REACTIONS)
 
     def timers(self, state: Any) -> Mapping[str, float]:
+        """Return a node's active timers, in seconds by name. A crashed node has none."""
         has_timers = state.up and method_of(state.node, "timers") is not None
         try:
             timers = self.timers_of(state.with_clocks()) if has_timers else {}
@@ -280,6 +308,7 @@ class NetworkLayout(NodeLayout):
         return memoize(call_actions, MAX_REACTIONS)
 
     def actions(self, state: Any) -> tuple[Any, ...]:
+        """Return what the node's `actions()` lists; nothing if it is down or has no `act`."""
         try:
             return self.actions_of(state) if state.up and method_of(state.node, "act") else ()
         except (Exception, SystemExit) as error:
@@ -316,6 +345,7 @@ class NetworkLayout(NodeLayout):
         The function's parameter names it: a node, or `ground` for the environment state.
         """
         params = list(signature(move).parameters.values()) if callable(move) else []
+        # The first parameter counts even if it has a default.
         names = [p.name for p in params if p is params[0] or p.default is p.empty]
         if names == ["ground"] and (self.net.ground is not None or "ground" not in self.nodes):
             if self.net.ground is None:
@@ -368,10 +398,12 @@ class NetworkLayout(NodeLayout):
 
     def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
         """Return the slots that the node's handlers may read, and those they may append to."""
+        # Any handler can access what a delivery to the node can.
         return self.change_accesses(Change(tells=[(node_name, None)]))
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         """Return the slots that applying `change` may read, and those it may append to."""
+        # The link ends (node, peer) that notice a failure in this step, and in a later one.
         now, later = self.split_by_detection(change.falls, change.cuts)
         now += [end for u, v in change.parts for end in ((u, v), (v, u))]
         pairs = [(actor, to) for actor, to, *_ in (*change.falls, *change.cuts, *change.opens)]
@@ -387,6 +419,8 @@ class NetworkLayout(NodeLayout):
         # Only the handlers of the `involved` nodes can run, so only they can send.
         extra = self.fault_reads("relink", *pairs, *[(v, u) for u, v in pairs])
         pairs += [channel for channel in self.policy.synchronous if channel[0] in involved]
+        # "fallen" flags an unnoticed failure, "wish" queues link requests, and "back" queues
+        # messages that return to their sender.
         flags = [("fallen", *channel) for u, v in pairs for channel in ((u, v), (v, u))]
         channels = [channel for channel in self.channels if channel[0] in involved]
         requests = [("wish", name, "") for name in involved] if self.policy.has_dialling else []
@@ -409,7 +443,11 @@ class NetworkLayout(NodeLayout):
     def append_function(
         self, name: SlotName, append_to_channel: Callable[..., Value]
     ) -> Callable[..., Value]:
-        """Return the function that appends to a slot."""
+        """Return the function that appends to a slot.
+
+        A channel uses `append_to_channel`. Appending to a node, whose name is a string, calls its
+        handlers. A queue of link requests ("wish") drops repeats. Each fault may wrap the result.
+        """
         append = append_to_channel if name in self.channels else extend
         if isinstance(name, str):
             append = partial(self.append_to_node, name)
@@ -421,6 +459,7 @@ class NetworkLayout(NodeLayout):
 
     @cache  # noqa: B019  # the layout lives as long as its model
     def slot_specs(self) -> tuple[SlotSpec, ...]:
+        """Return each slot's label, append function and text for being empty, in state order."""
         append: Callable[..., Value] = extend if self.policy.is_fifo else append_unordered
         if self.channels_are_sets:
             append = partial(append_distinct, append_unordered)
@@ -454,7 +493,11 @@ def nodes_of_move(move: Any) -> Iterator[str]:
 
 
 def slot_label(name: SlotName) -> str:
-    """Return a slot's name as traces show it."""
+    """Return a slot's name as traces show it.
+
+    A name is a node, a channel (sender, receiver), a triple (tag, node, peer or ""), or a global
+    (tag,). The tag "wish" marks a node's queue of link requests.
+    """
     if isinstance(name, str):
         return name
     match name:

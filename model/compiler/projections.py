@@ -30,6 +30,11 @@ class NodeProjection:
     by_class: dict[type, Projection] = field(default_factory=dict, compare=False)
 
     def __call__(self, state: NodeState) -> Hashable:
+        """Return a key for as much of the node as the property reads.
+
+        It holds the node's class and the fields that are read. The node's links and whether it is
+        up are included only if the property uses `net.links` or `net.down`.
+        """
         kind = node_class(state.node)
         of_net = self.reads.net_attributes
         if kind not in self.by_class:
@@ -39,6 +44,7 @@ class NodeProjection:
 
     def key_function(self, sample: Any) -> Projection:
         """Return the projection for all nodes of the sample's class."""
+        # The stored fields behind the attributes that the property reads; None if unknown.
         fields = fields_behind(self.reads.attributes, node_class(sample))
         if is_snapshot(sample):
             return lambda node: self.objects.projected_key(node, fields)
@@ -54,6 +60,11 @@ class PropertyReads:
     def __init__(
         self, compiler: NetworkCompiler, func: Callable[..., Any], parameters: Collection[str]
     ) -> None:
+        """Analyze which node attributes `func` reads through each of its `parameters`.
+
+        `by_parameter` omits those for which the analysis fails. `needs_distinct_nodes` is set if
+        the function takes `net` and compares node objects.
+        """
         self.compiler = compiler
         self.func = func
         self.parameters = parameters
@@ -68,7 +79,11 @@ class PropertyReads:
         self.needs_distinct_nodes = net is not None and net.reads.compares_nodes
 
     def projections(self, slots: dict[str, Slot]) -> dict[Slot, Projection | None] | None:
-        """Return `Predicate.projections`, given the slot of each parameter except `net`."""
+        """Return, by slot, a function that extracts the part of its value that the property reads.
+
+        `slots` gives the slot of each parameter except `net`. None for a slot means its whole
+        value. None as the result means that the analysis knows nothing.
+        """
         if "net" in self.by_parameter:
             return self.net_projections(self.by_parameter["net"], slots.values())
         if not self.by_parameter:
@@ -81,7 +96,13 @@ class PropertyReads:
     def net_projections(
         self, projection: NodeProjection, named: Collection[Slot]
     ) -> dict[Slot, Projection | None] | None:
-        """Return the projections of a function that takes `net`, and the nodes in `named`."""
+        """Return the projections of a function that takes `net`, and the nodes in `named`.
+
+        The result maps each slot that matters to its key function, or to None for the whole value.
+        It is None if the function uses `net` in an unknown way. `net.under_way` lists the messages
+        in flight, so it reads the channels and ended TCP connections; the other attributes read
+        every node.
+        """
         compiler = self.compiler
         used = projection.reads.net_attributes
         if used - {"nodes", "links", "down", "under_way"}:
@@ -106,6 +127,7 @@ class DistinctNodes:
     """
 
     def __init__(self, values: Any, node_count: int) -> None:
+        """Copy each repeated node object among the first `node_count` slots, which hold nodes."""
         self.values = values
         self.copies = dict[Slot, NodeState]()
         seen = set[int]()

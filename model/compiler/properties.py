@@ -163,6 +163,10 @@ def instantiate(
     """Yield each function's predicate for every assignment of distinct nodes to class parameters.
 
     An assignment applies only to executions in which its nodes have those classes.
+
+    A class parameter is one that is annotated with a node class and ranges over its nodes. `funcs`
+    is one function, or the trigger and response of a leads-to property. A `property_kind` of None
+    marks a state constraint.
     """
     params = class_parameters(compiler, *funcs)
     candidates = {name: nodes_of_class(compiler, kind) for name, kind in params}
@@ -170,6 +174,7 @@ def instantiate(
     for names in product(*candidates.values()):
         chosen = dict(zip(candidates, names, strict=True))
         classes = [(chosen[name], kind) for name, kind in params]
+        # By initial state, whether the chosen nodes have the required classes.
         fits = [
             all(issubclass(node_class(nodes[v]), kind) for v, kind in classes)
             for nodes in compiler.initial_nodes
@@ -179,6 +184,7 @@ def instantiate(
         for index, reads in enumerate(analyses):
             result = make_predicate(compiler, reads, chosen, property_kind)
             if not all(fits):
+                # Where the classes differ, a trigger must be false and any other predicate pass.
                 is_premise = property_kind is PropertyKind.LEADS_TO and index == 0
                 slots = [(compiler.slot[node], kind) for node, kind in classes]
                 result = guard_by_class(result, slots, OTHER_CLASS if is_premise else None)
@@ -188,7 +194,11 @@ def instantiate(
 def guard_by_class(
     inner: Predicate, classes: Sequence[tuple[int, type]], otherwise: Violation | None
 ) -> Predicate:
-    """Return a predicate that evaluates `inner` only where these slots hold these classes."""
+    """Return a predicate that evaluates `inner` only where these slots hold these classes.
+
+    `classes` holds (slot of a node, required class) pairs. Elsewhere the predicate returns
+    `otherwise`, where None means that it passes.
+    """
     extra = tuple(dict.fromkeys(slot for slot, _ in classes if slot not in inner.reads))
     reads = (*inner.reads, *extra)
 
@@ -236,6 +246,9 @@ def make_predicate(
     """Turn a property function into a state predicate; `chosen` maps parameters to nodes.
 
     A `property_kind` of None marks a state constraint.
+
+    `reads` holds the function, its parameters and the analysis of what it reads. A parameter that
+    is not in `chosen` is named after its node, or is `net`, which sees the whole state.
     """
     func = reads.func
     is_goal = property_kind is PropertyKind.REACHABILITY
@@ -279,6 +292,7 @@ def call_property(
             raise
         result = str(error).strip().partition("\n")[0]
     if not isinstance(result, RESULT_TYPES):
+        # A property that uses `assert` passes by returning None.
         code = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
         if result is not None or property_kind is None or code is None or not has_assert(code):
             raise ModelError(
@@ -296,7 +310,11 @@ def to_violation(
     bindings: dict[str, str],
     property_kind: PropertyKind | None,
 ) -> Violation | None:
-    """Convert a property's result. A reachability goal is marked by a Violation where it holds."""
+    """Convert a property's result. A reachability goal is marked by a Violation where it holds.
+
+    `result` is what `func` returned for `arguments`; a string describes a failure. `bindings` maps
+    each parameter to its node's name. A `property_kind` of None marks a state constraint.
+    """
     if property_kind is PropertyKind.REACHABILITY:
         return Violation(description(func)) if result is True else None
     if result is True:
@@ -370,6 +388,7 @@ def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     """Return the messages in flight, as (sender, receiver, message)."""
     compiler.observe_channels()
     slot = compiler.slot
+    # The slot ("ended", u, v) lists TCP connections that have ended with messages still to read.
     queues = [
         (name[1:], ended.messages)
         for name in compiler.fault_slots

@@ -59,6 +59,11 @@ class Action(NamedTuple):
 
 @lru_cache(1_000)
 def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabled:
+    """Return why a step is disabled when its event is deferred, that is, answered with LATER.
+
+    If the node sends on one of the `synchronous` links, a receiver there may be the one that
+    defers.
+    """
     if any(sender == node for sender, _ in synchronous):
         return Disabled(f"neither {node}.{handler} nor an at_once receiver returns LATER")
     return Disabled(f"{node}.{handler} does not return LATER")
@@ -82,9 +87,12 @@ class StepFactory:
         self.policy = layout.policy
         self.branch_limits = branch_limits
         self.keeps_delivered = keeps_delivered
+        # By step: a slot, and a function from its value to the slots that the step then accesses.
         self.dynamic_footprints: dict[StepKey, tuple[Slot, DynamicFootprint]] = {}
+        # The protocol actions that serve a slot, from which timed mode derives its deadlines.
         self.actions: list[Action] = []
         self.effect_cache = effect_cache
+        # How often each (action, arguments) was used, which keeps cache keys distinct.
         self.labels: Counter[StepKey] = Counter()
 
     def make_steps(
@@ -102,11 +110,15 @@ class StepFactory:
     ) -> Iterator[Step]:
         """Split a nondeterministic action into one deterministic step per outcome.
 
-        `act(values, message)` yields the outcomes, or one Disabled, or nothing if a receiver
-        defers. `accesses` lists the slots (state variables) that it reads and appends to. `takes`
-        is the channel from which `message` is dequeued, `serves` the slot whose pending work it
-        processes, and `cost` charges a budget. A step raises BranchLimitExceeded if there are more
-        outcomes than steps. `BranchingAction` and `Footprint` explain the last two parameters.
+        `action` and `arguments` name the steps in traces. `act(values, message)` yields the
+        outcomes, or one Disabled, or nothing if a receiver defers. A step raises
+        BranchLimitExceeded if there are more outcomes than steps.
+
+        `accesses` lists the slots (state variables) that it reads and appends to. `takes` is the
+        channel from which `message` is dequeued, `serves` the slot whose pending work it processes,
+        and `cost` charges a budget. `emptiness_only` lists channels that it only tests for being
+        empty. Actions with the same `narrowed_key` share cached results once their footprint is
+        narrowed to one message.
         """
         limit = self.branch_limits.get(action, 1)
         footprint = self.footprint(accesses, takes)
@@ -120,6 +132,8 @@ class StepFactory:
         # A message's class does not depend on its position in an unordered channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
+        # Steps of one class share a fairness obligation. An unlimited loss joins the class of the
+        # message's delivery, so that a message cannot be lost forever.
         def fairness_class(choice: int, slots: StepContext) -> Hashable:
             detail = branching.fairness_keys(slots)[choice]
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
@@ -189,6 +203,7 @@ class StepFactory:
         u, v = channel
         keeps_message = duplicate or self.keeps_delivered
         takes_head = self.policy.is_fifo and not duplicate
+        # A reliable FIFO channel has one fairness obligation; any other has one per message.
         is_one_class = takes_head and not self.policy.has_unlimited_losses
 
         def act(slots: SlotValues, item: Any) -> Sequence[Outcome | Disabled]:
@@ -204,6 +219,8 @@ class StepFactory:
         reads, appends = self.layout.handler_accesses(v, u)
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
         action = "deliver again later" if duplicate else "deliver"
+        # "fallen" is set while the link is down unnoticed. "in doubt", if the layout has it,
+        # records the delivered messages.
         reads = [*reads, ("fallen", u, v), *self.layout.fault_reads("deliver", channel)]
         accesses = reads, [*appends, ("in doubt", *channel)]
         ends = (("from", u), ("to", v))
@@ -217,7 +234,11 @@ class StepFactory:
             )
 
     def arrive(self, slots: SlotValues, channel: Channel, item: Any) -> Arrival | Disabled:
-        """Return how an item of a channel arrives, or why it cannot."""
+        """Return how an item of a channel arrives, or why it cannot.
+
+        Nothing arrives while the link is down and its sender has yet to notice ("fallen"). Each
+        fault may then delay the message or add to its `Arrival`.
+        """
         if slots.get(("fallen", *channel)):
             return Disabled(f"the link between {channel[0]} and {channel[1]} is up")
         arrival = Arrival(item)
@@ -230,7 +251,11 @@ class StepFactory:
     def receive(
         self, execution: StepExecution, channel: Channel, arrival: Arrival, fairness_key: Any = None
     ) -> Sequence[Outcome | Disabled]:
-        """Return the outcomes of a delivery. A partition or crashed receiver drops the message."""
+        """Return the outcomes of a delivery. A partition or crashed receiver drops the message.
+
+        `fairness_key` selects the outcomes' fairness obligation. The slot "in doubt", if the layout
+        has it, records the delivered messages.
+        """
         u, v = channel
         message, connection, is_blocked, is_urgent = arrival
         branches: Iterable[StepExecution] = [execution]
@@ -243,7 +268,12 @@ class StepFactory:
         return outcomes or (self.deferral(v, "receive"),)
 
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-        """Yield the steps that lose a message; with `loss_told`, its sender gets it back."""
+        """Yield the steps that lose a message; with `loss_told`, its sender gets it back.
+
+        `cost` charges the loss budget, and is None if that is unlimited. Nothing is lost while the
+        link is down unnoticed ("fallen"). In `report_loss`, `rest` holds a FIFO channel's new value
+        and `removals` the `Removal` to append to an unordered one.
+        """
         u, v = channel
         is_reported = self.policy.reports_losses
         link_is_down = Disabled(f"the link between {u} and {v} is up")
@@ -312,8 +342,13 @@ class StepFactory:
     ) -> Iterator[Step]:
         """Yield steps for each distinct message that may leave the channel next.
 
-        The channel only selects the message, so the dynamic footprint does not read it. The other
-        parameters are those of `make_steps`.
+        Step `number` calls `act(slots, message)` on the distinct message at that position; on a
+        FIFO channel there is only the head. The channel only selects the message, so the step's
+        dynamic footprint (its accesses in a given state) carries the message and does not read the
+        channel.
+
+        `accesses` lists the slots that `act` reads and appends to, `serves` is the slot whose
+        pending work it processes, and `cost` charges a budget.
         """
         limit = 1 if self.policy.is_fifo else self.branch_limits.get(DISTINCT_MESSAGES, 1)
         reads, appends = accesses
@@ -377,6 +412,7 @@ class StepFactory:
             yield from (after.outcome() for after in execution.deliver_synchronous())
 
         ends = (("from", v), ("to", u))
+        # The messages from u to v that are waiting to be returned.
         queue = ("back", u, v)
         yield from self.make_steps(
             "return",
@@ -389,7 +425,11 @@ class StepFactory:
         )
 
     def detect_disconnect(self, channel: Channel, arguments: Arguments) -> Iterator[Step]:
-        """Yield the steps in which the channel's sender detects that its link is down."""
+        """Yield the steps in which the channel's sender detects that its link is down.
+
+        They are enabled while the sender's "fallen" flag is set. Its messages in flight may go to
+        the "back" queue, to be returned later. `arguments` label the steps in traces.
+        """
         u, v = channel
         flag = ("fallen", *channel)
         disabled = Disabled(f"{u} has an undetected disconnect from {v}")
@@ -429,6 +469,11 @@ class StepFactory:
         `awaited_ends` must have detected any disconnect first; by default, the ends of the links
         that change. `deferred_reason` is reported if a receiver returns LATER. `max_accesses`
         bounds the accesses of all possible effects.
+
+        `effect` maps the environment state or a node's neighbours, from `input_slot`, to a Change
+        or to the reason why the move is disabled. `cost` charges a budget, and `serves` is the slot
+        whose pending work the move processes. A "fallen" flag marks an end that has yet to detect a
+        disconnect.
         """
 
         effect = memoize(effect)

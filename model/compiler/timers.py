@@ -25,7 +25,11 @@ class FlippedName(str):
 
 
 def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:
-    """Return the outcomes of one timeout."""
+    """Return the outcomes of one timeout.
+
+    The timer's name is their fairness key. Each reset of a timer toggles the entry `(timer,)` in
+    the node's `clocks`, and with it the key, so a timer that is reset forever need not fire.
+    """
     key = FlippedName(timer) if (timer,) in slots[node].clocks else timer
     try:
         branches = layout.begin_step(slots).call_branching(node, "timeout", timer)
@@ -35,7 +39,11 @@ def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list
 
 
 def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
-    """Yield the steps that fire the timers whose minimum duration has passed."""
+    """Yield the steps that fire the timers whose minimum duration has passed.
+
+    A node's `clocks` hold (timer, ticks until it may fire, ticks until it must). Time cannot pass
+    while an urgent outcome is possible.
+    """
 
     def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
         ready = [(name, latest) for name, earliest, latest in slots[node].clocks if not earliest]
@@ -70,11 +78,17 @@ class UntimedTimeouts:
             for peer in self.layout.nodes
             if peer != node
         }
+        # The slots that the node's handlers may read, and append to.
         self.reads, self.appends = self.layout.handler_accesses(node)
         self.cached_footprint = cache(self.footprint)
         self.timers = memoize(self.layout.timers, TIMER_CACHE_SIZE)
 
     def steps(self, cost: Cost | None = None) -> Iterator[Step]:
+        """Return the steps that fire the node's timers, each charging `cost` if it is given.
+
+        An early timeout is a fault, which need never happen. A normal one is a fair step of the
+        node.
+        """
         action = "timeout too early" if self.is_early else "timeout"
         kind, serves = (StepKind.LOSS, None) if self.is_early else (StepKind.PROTOCOL, self.node)
         arguments = (("node", self.node),)
@@ -99,7 +113,11 @@ class UntimedTimeouts:
         return [*self.reads, *channels, *observed], self.appends
 
     def footprint(self, *peers: str) -> Footprint:
-        """Return the footprint while timers for these peers are active."""
+        """Return the footprint while timers for these peers are active.
+
+        The channels to and from those peers are only tested for being empty, unless the node's
+        handlers read them anyway.
+        """
         ends = [end for peer in peers for end in self.channels[peer] if end not in self.reads]
         tested = tuple(self.layout.slot[end] for end in ends)
         return replace(self.factory.footprint(self.accesses(*peers)), emptiness_only=tested)
@@ -122,6 +140,7 @@ class UntimedTimeouts:
         return True
 
     def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of each timer that may fire, or else the condition that is not met."""
         node = self.node
         timers = self.timers(slots[self.node])
         ready = [name for name in timers if self.is_busy(slots, name) == self.is_early]

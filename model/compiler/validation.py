@@ -161,17 +161,23 @@ def validate_change(change: Change, move: str, nodes: Collection[str], has_groun
         items = getattr(change, field)
         if not isinstance(items, tuple):
             raise ModelError(f"{where}: expected a list, got {items!r}")
+        # Entries are pairs, except: `forgets` has bare names, and the peer that a link replaces is
+        # a third item, optional in `opens` and required in `follows`.
         sizes = {"forgets": (1,), "opens": (2, 3), "follows": (3,)}.get(field, (2,))
         for item in items:
             parts = (item,) if field == "forgets" else item
             if not isinstance(parts, tuple) or len(parts) not in sizes:
                 raise ModelError(f"{where}: expected tuples of {sizes[0]} items, got {item!r}")
+            # The first two items are nodes, except in `tells`, where the second is a message.
             for name in parts[: 1 if field == "tells" else 2]:
                 require_node(name, nodes, where)
 
 
 def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
-    """Return the moves as a flat list, and the index of each one's predecessor or None."""
+    """Return the moves as a flat list, and the index of each one's predecessor or None.
+
+    An entry that is a list must happen in order, so each of its moves follows the one before.
+    """
     flat: list[Any] = []
     predecessors: list[int | None] = []
     for entry in moves:

@@ -80,7 +80,12 @@ class MessageCodec:
         return self.encoded_instance(value)
 
     def encode_instance(self, value: Any) -> dict[str, Any]:
-        """Encode an object by the first decomposition that rebuilds it exactly."""
+        """Encode an object by the first decomposition that rebuilds it exactly.
+
+        A decomposition is a dict of parts, such as the constructor's fields. The class must be
+        known to the codec or come from one of the standard VALUE_MODULES. Its name goes under
+        "kind", or under TYPE if a part has that name.
+        """
         kind = type(value)
         name = self.names.get(id(kind))
         module = kind.__module__.partition(".")[0]
@@ -125,7 +130,13 @@ class MessageCodec:
 
 
 def decompositions(value: Any) -> Iterator[dict[str, Any]]:
-    """Yield the parts from which `build` might rebuild the value, the most readable first."""
+    """Yield the parts from which `build` might rebuild the value, the most readable first.
+
+    Plain keys are constructor fields or an enum member's name. "$args" holds positional arguments.
+    "$state" holds attributes to set without the constructor, and "$content" the value of a built-in
+    base class. Standard types such as dates try "$state" last. An object that compares by address
+    has no decomposition.
+    """
     kind = type(value)
     if isinstance(value, Enum):
         yield {"name": value.name}
@@ -145,7 +156,12 @@ def decompositions(value: Any) -> Iterator[dict[str, Any]]:
 
 
 def build(kind: Any, parts: Mapping[str, Any]) -> Any:
-    """Return an instance of a value type. `$state` bypasses its constructor."""
+    """Return an instance of a value type. `$state` bypasses its constructor.
+
+    `parts` holds "$args" (positional arguments), an enum member's "name", "$state" (attribute
+    pairs, with "$content" for the value of a built-in base class), or else the constructor's
+    fields.
+    """
     if not isinstance(kind, type) or not is_value_type(kind):
         raise ValueError("expected a class whose instances compare by value")
     if "$args" in parts:
@@ -180,6 +196,7 @@ def is_value_type(kind: Any) -> bool:
 
 
 def base_of(kind: type) -> Any:
+    """Return the built-in type in BASES that a class extends, or None."""
     return next((base for base in BASES if issubclass(kind, base)), None)
 
 

@@ -23,7 +23,11 @@ from roamcheck.nodes.values.snapshot import Packet, Snapshot, node_class
 
 
 def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:
-    """Return the reachable classes, functions and other objects that compare by address."""
+    """Return the reachable classes, functions and other objects that compare by address.
+
+    The search starts from `nodes` and `others`, such as moves, and then from the record types that
+    the nodes' modules declare. The order is the same in every process.
+    """
     nodes = [*nodes]
     packages = {node_class(node).__module__.partition(".")[0] for node in nodes}
     reached: dict[int, Any] = {}
@@ -81,7 +85,12 @@ def record_types(values: Iterable[Any]) -> list[type]:
 
 
 def referents(value: Any, packages: Container[str]) -> Iterator[Any]:
-    """Yield what a value contains or its code mentions. Library code is not entered."""
+    """Yield what a value contains or its code mentions. Library code is not entered.
+
+    `packages` are the nodes' own, and never count as libraries. A third-party function still
+    contributes the record types that it names. A `Snapshot` is a frozen node object, and a `Packet`
+    a frozen message.
+    """
     if isinstance(value, type):
         if not is_library(value, packages):
             yield from value.__bases__
@@ -140,6 +149,8 @@ def function_referents(function: FunctionType) -> Iterator[Any]:
 
 def local_imports(codes: Iterable[CodeType], package: str | None) -> Iterator[ModuleType]:
     """Yield the modules that function bodies import; the receiver may never run that code."""
+    # Every second byte is an opcode. An import's relative level is loaded two instructions before
+    # it.
     for code in (code for code in codes if opmap["IMPORT_NAME"] in code.co_code[::2]):
         steps = [step for step in get_instructions(code) if step.opname != "EXTENDED_ARG"]
         for level, step in zip(steps, steps[2:], strict=False):

@@ -29,6 +29,7 @@ class Capacity(Fault):
         return f"queues stay within capacity={net.capacity}"
 
     def add_bounds(self, bounds: StateConstraints) -> None:
+        """Constrain the length of each channel, named (u, v), and of each queue in QUEUES."""
         for name, slot in self.layout.slot.items():
             match name:
                 case (u, v):
@@ -40,4 +41,5 @@ class Capacity(Fault):
             bounds.add(f"capacity={self.net.capacity}", [Predicate((slot,), self.check)], place)
 
     def check(self, values: tuple[Any, ...]) -> Violation | None:
+        """Return a violation if the queue, which is the only item of `values`, is too long."""
         return OUTSIDE_CONSTRAINT if len(values[0]) > self.net.capacity else None

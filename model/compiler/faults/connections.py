@@ -21,7 +21,13 @@ from roamcheck.model.network import Change
 
 
 class TcpExecution(StepExecution):
-    """A step over `transport="tcp"`."""
+    """A step over `transport="tcp"`.
+
+    The slot ("live", u, v) holds u's number for its open connection with v, or None. The slot
+    ("ended", u, v) lists the connections whose end v has not noticed, each with v's number for it
+    and the messages from u that v can still read. Both channels and "ended" slots are thus named
+    sender first.
+    """
 
     def connection(self, node: str, other: str) -> int:
         live = self.values["live", node, other]
@@ -31,6 +37,7 @@ class TcpExecution(StepExecution):
         return node == other or self.values["live", node, other] is not None
 
     def has_traffic(self, channel: Channel) -> bool:
+        """Return whether a live or ended connection has messages that no partition holds back."""
         ended = self.values["ended", *channel]
         has_messages = bool(self.values[channel]) or any(each.messages for each in ended)
         return has_messages and not self.values.get(("blocked", *channel))
@@ -51,14 +58,22 @@ class TcpExecution(StepExecution):
         return None
 
     def link(self, node: str, other: str) -> None:
-        """Open a live connection, with the lowest number that no ended one still uses."""
+        """Open the node's end of a new connection to `other`, and give it a number.
+
+        A node numbers its connections to a peer so that its handlers can tell them apart. The new
+        one gets the lowest number that is not taken by an ended connection which the node has yet
+        to notice.
+        """
         super().link(node, other)
+        # "ended" is keyed (sender, receiver) and the node reads from it, so `other` comes first.
+        # "live" is keyed by the owner of the number, so `node` comes first.
         used = {ended.number: ended for ended in self.values["ended", other, node]}
         # None of them is the newest any more, so their age no longer tells states apart.
         self.values["ended", other, node] = tuple(used[number] for number in sorted(used))
         self.values["live", node, other] = next(n for n in count() if n not in used)
 
     def apply_request(self, change: Change) -> Iterator[StepExecution]:
+        """Apply a node's own `Close` and `Open`. What it sent before closing still arrives."""
         return self.apply_change(change, is_graceful=True)
 
     def apply_change(self, change: Change, is_graceful: bool = False) -> Iterator[StepExecution]:
@@ -67,12 +82,15 @@ class TcpExecution(StepExecution):
         A node that leaves gets `link_down` now, and its peer in a later step. Unless `is_graceful`,
         any prefix of the messages in flight may survive.
         """
+        # `left` holds (leaving node, peer) pairs. `ending` holds the directions (sender, receiver)
+        # whose receiver will notice the end later; a cut ends both.
         left = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
         numbers = [self.connection(*end) for end in left]
         ending = [end for end in left if self.is_live(*end)]
         ending += [end for u, v in change.cuts for end in ((u, v), (v, u))]
         for end in left:
             self.abandon(*end)
+        # A pending `Close` in the acceptor's request queue must not hit the new connection.
         for dialler, acceptor, *_ in change.opens:
             if (requests := ("wish", acceptor, "")) in self.values:
                 self.values[requests] = without_close(self.values[requests], dialler)
@@ -93,6 +111,7 @@ class TcpExecution(StepExecution):
 
     def abandon(self, node: str, other: str) -> None:
         """Make a node drop its newest connection without reading any more from it."""
+        # With no live connection, the newest is the last ended one.
         if not self.is_live(node, other):
             self.values["ended", other, node] = self.values["ended", other, node][:-1]
         self.values |= {("live", node, other): None, (other, node): ()}
@@ -101,7 +120,12 @@ class TcpExecution(StepExecution):
     def end_directions(
         self, channels: Sequence[Channel], is_graceful: bool = False
     ) -> Iterator[Self]:
-        """End live connections at their receivers. Yield a branch per choice of what survives."""
+        """End live connections at their receivers. Yield a branch per choice of what survives.
+
+        Each of `channels` is (sender, receiver). Any prefix of its messages may survive, or all of
+        them if `is_graceful`. They move to a new ended connection, which keeps the receiver's
+        number.
+        """
         contents = [self.values.get(channel, ()) for channel in channels]
         prefixes = [
             [messages] if is_graceful else [messages[:n] for n in range(len(messages), -1, -1)]
@@ -124,6 +148,7 @@ class TcpExecution(StepExecution):
     def notice(self, node: str, other: str, connection: Ended) -> None:
         """Call `link_down` for an ended connection, which frees its number."""
         ended = self.values["ended", other, node]
+        # The node stays linked to `other` until it notices the end of its newest connection.
         if connection is ended[-1] and not self.is_live(node, other):
             self.values[node] = self.values[node].without_link(other)
         self.values["ended", other, node] = tuple(each for each in ended if each is not connection)

@@ -46,11 +46,13 @@ class Crashes(Fault):
         return dict.fromkeys(self.layout.participants, 0)
 
     def slots(self) -> Mapping[SlotName, Value]:
+        """Return the remaining budget (one total, or one per node) and a crashed flag per node."""
         crashes = self.net.crashes
         totals = map(crashes.get, sorted(crashes)) if isinstance(crashes, Mapping) else [crashes]
         return {REMAINING: tuple(totals), **dict.fromkeys(map(recovering, self.accounts()), False)}
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
+        """Yield an optional crash and a fair restart for each node that may crash."""
         for node, account in self.accounts().items():
             arguments = (("who", node), ("budget", "crashes"))
             reads, appends = move_accesses(self.layout, Crash(node))
@@ -79,6 +81,7 @@ class Crashes(Fault):
     def restart(
         self, factory: StepFactory, node: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
+        """Restart a node, provided that it crashed under the budget and not by a `Crash` move."""
         if not slots[recovering(node)]:
             return iter([Disabled(f"{node} has crashed under the `crashes` budget")])
         return move_outcomes(factory, Restart(node), slots)

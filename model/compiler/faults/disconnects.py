@@ -29,6 +29,7 @@ class Disconnects(Fault):
         return {REMAINING: self.net.disconnects}
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
+        """Yield an optional step that cuts the link, for each pair of nodes that can be linked."""
         for a, b in self.layout.possible_links(self.layout.participants):
             reads, appends = cut_accesses(self.layout, a, b)
             yield from factory.make_steps(
@@ -42,12 +43,14 @@ class Disconnects(Fault):
     def disconnect(
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
+        """Cut the link between `a` and `b`, and charge the remaining budget one disconnect."""
         if not slots[REMAINING]:
             return iter([used_up("disconnects")])
         return cut_outcomes(self.layout, a, b, {**slots, REMAINING: slots[REMAINING] - 1})
 
 
 def cut_accesses(layout: NodeLayout, a: str, b: str) -> Accesses:
+    """Return the slots that a failure of the link between two nodes reads, and appends to."""
     reads, appends = layout.change_accesses(Change(cuts=[(a, b)]))
     return [a, b, *reads], appends
 

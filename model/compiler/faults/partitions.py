@@ -37,6 +37,7 @@ class Partitions(Fault):
 
     @cached_property
     def splits(self) -> list[Partition]:
+        """The partitions from which the budget may choose; none without a budget."""
         return [*all_splits(self.layout.participants)] if self.net.partitions else []
 
     @cached_property
@@ -54,6 +55,11 @@ class Partitions(Fault):
         return {**dict.fromkeys(self.flags, 0), STATUS: (self.net.partitions, 0)}
 
     def move_action(self, move: Move, cause: int = BY_MOVE) -> tuple[Act, Accesses] | None:
+        """Return the function and the accessed slots of a `Partition` or `Heal`; else None.
+
+        `cause` is the bit that it sets or clears: BY_MOVE for a listed move, BY_BUDGET for the
+        `partitions` budget.
+        """
         if isinstance(move, Partition):
             return partial(block, cause), ([STATUS, *self.flags_of(move)], [])
         if isinstance(move, Heal):
@@ -61,6 +67,7 @@ class Partitions(Fault):
         return None
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
+        """Yield the budget's steps: an optional one for each split, and a fair one that heals."""
         for move in (*self.splits, Heal()) if self.splits else ():
             action, arguments = move_label(move)
             kind = StepKind.ENVIRONMENT if isinstance(move, Heal) else StepKind.MAY
@@ -69,14 +76,20 @@ class Partitions(Fault):
             yield from factory.make_steps(action, (*arguments, BUDGETED), kind, *implementation)
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        """Make deliveries and link changes read whether the direction from u to v is blocked."""
         return [("blocked", u, v)] if purpose in ("deliver", "relink") else []
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
+        """Mark the arrival as blocked if a partition covers its channel."""
         return arrival._replace(is_blocked=bool(slots.get(("blocked", *channel))))
 
 
 def block(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
-    """Block every direction whose slot the step reads."""
+    """Block every direction whose slot the step reads.
+
+    `cause` is the bit to set: BY_MOVE or BY_BUDGET. The budget allows one partition at a time.
+    STATUS holds the remaining budget and the bits of the current partitions.
+    """
     remaining, causes = slots[STATUS]
     if cause == BY_BUDGET and not remaining:
         yield used_up("partitions")
@@ -90,7 +103,11 @@ def block(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabl
 
 
 def heal(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
-    """Clear one cause from every blocked direction. Another cause may still block it."""
+    """Clear one cause from every blocked direction. Another cause may still block it.
+
+    `cause` is a bit: BY_MOVE or BY_BUDGET. STATUS holds the remaining budget and the bits of the
+    current partitions; every other slot holds the bits of one direction.
+    """
     remaining, causes = slots[STATUS]
     if causes & cause:
         flags = {name: value & ~cause for name, value in slots.items() if name != STATUS}
@@ -109,5 +126,6 @@ def all_splits(nodes: Sequence[str]) -> Iterator[Partition]:
     groups = [group for size in range(1, len(nodes)) for group in combinations(nodes, size)]
     for one_way in (False, True):
         for group in groups:
+            # A symmetric split equals its mirror image, so yield only one of the two.
             if one_way or nodes[0] in group:
                 yield Partition(group, [node for node in nodes if node not in group], one_way)

@@ -21,11 +21,19 @@ CONNECTIONS = "connections between two nodes"  # a key of the branch limits
 
 
 class Tcp(Fault):
+    """The slots and steps of TCP connections, of which two nodes can have several at a time.
+
+    The slot ("live", u, v) holds u's number for its open connection with v, or None. The slot
+    ("ended", u, v) lists the connections whose end v has not noticed, with the messages from u that
+    v can still read.
+    """
+
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
         layout.execution_class = TcpExecution
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
+        # How many connection numbers have steps. A search that needs more rebuilds the model.
         self.limit = layout.branch_limits.get(CONNECTIONS, 1)
 
     @staticmethod
@@ -44,6 +52,12 @@ class Tcp(Fault):
         return slots
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        """Return the connection slots that a step must read to act on the direction from u to v.
+
+        A send needs the sender's connection, and a delivery the receiver's. To "observe" is to test
+        for messages in flight. To "relink" is to open or close, which can also cancel u's pending
+        requests ("wish").
+        """
         match purpose:
             case "send":
                 return [("live", u, v)]
@@ -53,6 +67,7 @@ class Tcp(Fault):
                 return [("ended", u, v), ("blocked", u, v)]
             case "relink":
                 return [*direction_slots(u, v), ("wish", u, "")]
+        # A crash or restart of u touches all of its connections.
         return [name for end in self.directions if u in end for name in direction_slots(*end)]
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
@@ -62,6 +77,7 @@ class Tcp(Fault):
         return arrival._replace(connection=slots.get(("live", v, u)))
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
+        """Yield the steps of ended connections, and a timeout per link that can be partitioned."""
         for channel in self.directions:
             for number in range(self.limit):
                 yield from self.ended_steps(factory, channel, number)
@@ -84,7 +100,11 @@ class Tcp(Fault):
         return iter([Disabled(f"a partition separates {a} and {b}")])
 
     def ended_steps(self, factory: StepFactory, channel: Channel, number: int) -> Iterator[Step]:
-        """Yield the steps in which a node reads an ended connection, and then notices its end."""
+        """Yield the steps in which a node reads an ended connection, and then notices its end.
+
+        `channel` is (peer, node), and `number` is the node's number for the connection. The node
+        notices the end only after the remaining messages, unless a partition blocks them.
+        """
         u, v = channel
         queue = ("ended", *channel)
         absent = Disabled(f"{v} has yet to notice that its connection {number} to {u} has ended")
@@ -133,4 +153,5 @@ class Tcp(Fault):
 
 
 def direction_slots(u: str, v: str) -> list[SlotName]:
+    """Return the channel from u to v, and the slots of its live and ended connections."""
     return [(u, v), ("live", u, v), ("ended", u, v)]

@@ -51,13 +51,18 @@ TICK = Signal.TICK  # appended to a slot to let one tick pass
 
 
 def tick_length(net: Network, branch_limits: Iterable[str]) -> int:
-    """Return the tick in microseconds, given the durations that have been seen so far."""
+    """Return the tick in microseconds, given the durations that have been seen so far.
+
+    It is the greatest common divisor of the latency bounds and of the numbers that earlier searches
+    recorded in `branch_limits`, as keys that begin with TICK_DIVIDES.
+    """
     seen = (key.removeprefix(TICK_DIVIDES) for key in branch_limits if key.startswith(TICK_DIVIDES))
     return gcd(*parse_duration(net.latency, "latency", is_maximum=True), *map(int, seen))
 
 
 def model_tick(model: Model) -> int | None:
     """Return a model's tick in microseconds, or None if it is not timed."""
+    # In a timed model the last step is the tick.
     seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
     return None if seconds is None else round(float(seconds) * MICROSECONDS)
 
@@ -65,6 +70,7 @@ def model_tick(model: Model) -> int | None:
 class Time(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
+        # The tick is in microseconds, and the latency is (min, max) in ticks.
         self.tick = tick_length(self.net, layout.branch_limits)
         self.latency = self.in_ticks(self.net.latency, "latency", is_maximum=True)
 
@@ -78,7 +84,11 @@ class Time(Fault):
         return f"latency {latency}, tick {format_microseconds(tick_length(net, branch_limits))}"
 
     def in_ticks(self, duration: object, name: str, is_maximum: bool = False) -> tuple[int, int]:
-        """Return (earliest, latest). Requests a rebuild if the duration needs a finer tick."""
+        """Return (earliest, latest). Requests a rebuild if the duration needs a finer tick.
+
+        `duration` is seconds or (min, max). With `is_maximum`, one number means a range from 0.
+        `name` is for error messages.
+        """
         low, high = parse_duration(duration, name, is_maximum)
         if (finer := gcd(self.tick, low, high)) != self.tick:
             raise BranchLimitExceeded(1, f"{TICK_DIVIDES}{finer}")
@@ -91,6 +101,7 @@ class Time(Fault):
 
     @cached_property
     def timed_slots(self) -> list[SlotName]:
+        """The slots that age: nodes with timers, channels, link requests and ended connections."""
         layout = self.layout
         nodes = [name for name in layout.nodes if layout.has_handler(name, "timers")]
         queues = [name for name in layout.names if has_tag(name, "wish", "ended")]
@@ -99,7 +110,12 @@ class Time(Fault):
     # ---- starting and ageing counters ------------------------------------------------------------
 
     def append_function(self, name: SlotName, inner: Append) -> Append:
-        """Return a function that also ages the slot on TICK, and gives new items counters."""
+        """Return a function that also ages the slot on TICK, and gives new items counters.
+
+        `inner` is the slot's append function without time. The counters are the ticks until an item
+        may, and must, be served. Only a channel between two different nodes has a minimum delay. A
+        node's slot, whose name is a string, takes handler calls, which get no counters.
+        """
         if name not in self.timed_slots:
             return inner
         is_channel = name in self.layout.channels
@@ -118,7 +134,12 @@ class Time(Fault):
     def with_timers(
         self, node: str, before: NodeState, after: NodeState, events: Container[Any]
     ) -> NodeState:
-        """Return `after` with its newly listed or restarted timers started, and no others."""
+        """Return `after` with its newly listed or restarted timers started, and no others.
+
+        `before` and `after` are the node's states around a step, and `events` its handler calls as
+        (node, handler, arguments). A clock is (timer name, ticks until it may fire, ticks until it
+        must). It keeps running unless the timer fired or was reset, or the node restarted.
+        """
         running = {
             clock[0]: clock
             for clock in (() if (node, "restart", ()) in events else before.clocks)
@@ -131,7 +152,11 @@ class Time(Fault):
         return after.with_clocks(clocks)
 
     def finish(self, execution: StepExecution) -> None:
-        """Update each node's clocks, and discard the messages that a failed link has lost."""
+        """Update each node's clocks, and discard the messages that a failed link has lost.
+
+        A slot named by a string is a node. ("fallen", u, v) is set while u has not noticed that its
+        link to v is down. Without a "back" queue, the messages on (u, v) cannot return to u.
+        """
         values = execution.values
         for name, value in [*values.items()]:
             if isinstance(name, str):
@@ -144,6 +169,10 @@ class Time(Fault):
                     execution.events.append((name[1], "discarded", (name[2], message)))
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        """Return what `finish` needs to discard the messages of a link that has failed unnoticed.
+
+        A send reads the failure flag ("fallen"), and a link change reads the channel.
+        """
         return {"send": [("fallen", u, v)], "relink": [(u, v)]}.get(purpose, [])  # type: ignore[return-value]
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
@@ -155,6 +184,7 @@ class Time(Fault):
     # ---- the tick --------------------------------------------------------------------------------
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
+        """Yield the step that ages all timed slots by one tick. It waits for overdue actions."""
         slots = tuple(sorted(self.layout.slot[name] for name in self.timed_slots))
 
         def tick(context: StepContext) -> None:
@@ -174,6 +204,7 @@ class Time(Fault):
 
 def deadline(action: Action) -> Guard:
     """Return the guard that stops time while the action is enabled for an overdue item."""
+    # If the action dequeues from a channel (`takes`), `check` gets that channel as its last value.
     takes = action.footprint.takes
     reads = action.footprint.reads
     overdue = Violation(f"{action.label} is not overdue")

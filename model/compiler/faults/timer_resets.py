@@ -21,6 +21,12 @@ from .base import Fault
 
 
 class TimerResets(Fault):
+    """Lets a timer that is reset forever never fire, in untimed checks of liveness.
+
+    Each reset flips a bit in the timer's fairness class, so that no class stays enabled. A node's
+    `clocks` hold `(timer,)` for each bit that is set. An event is (node, handler, arguments).
+    """
+
     @staticmethod
     def is_used(net: Network) -> bool:
         return net.latency is None and bool(net.at_last or net.leads_to or net.rests)
@@ -47,6 +53,9 @@ class TimerResets(Fault):
         """Return whether an event is a reset that may keep a timer from having an effect.
 
         Other resets flip no bit, because that would make a quiescent state look active.
+
+        The timer must have been running and must not have just fired. The reset also does not count
+        if the node is unchanged and firing the timer would have done nothing.
         """
         node, kind, key = event
         if kind != "reset_timer" or (node, "timeout", key) in execution.events:
@@ -60,6 +69,8 @@ class TimerResets(Fault):
         """Return whether, before this step, a timer was disabled or would have changed nothing."""
         source = execution.source
         trial = self.layout.begin_step(source)
+        # A timer that is named after a peer waits while messages are in flight between the two.
+        # Those channels are available only if this step is itself a timeout of the node.
         reads_channels = execution.events[0][:2] == (node, "timeout") and timer != node
         channels = [end for end in ((node, timer), (timer, node)) if end in self.layout.slot]
         if reads_channels and any(map(trial.has_traffic, channels)):
@@ -76,7 +87,11 @@ class TimerResets(Fault):
 
 
 def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any]) -> bool:
-    """Return whether there are no items, or only requests that a failing dial has pending."""
+    """Return whether there are no items, or only requests that a failing dial has pending.
+
+    `items` are to be appended to the slot `name`. The step's first event tells whether it is a
+    failing dial. The "wish" slot is the node's queue of link requests, which drops repeats.
+    """
     node, event, _ = execution.events[0]
     if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue
         return is_same(enqueue(execution.source[name], items), execution.source[name])

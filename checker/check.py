@@ -66,6 +66,7 @@ def check_system(
     check = Check(builder, engine, options, progress)
     if choose_merging:
         builder.merge_dict_orders(check.is_local)
+    # The argument says why this engine or these options rule out symmetry; None if they do not.
     builder.allow_symmetry(option_obstacle(engine, options))
     return check.run()
 
@@ -100,7 +101,12 @@ class Check:
                 return stopped_by(self.earlier, cause)
 
     def attempt(self, model: Model) -> Result:
-        """Search one build of the model. A search ends at the first exception in a handler."""
+        """Search one build of the model, and merge its result with those of earlier attempts.
+
+        A search ends at the first exception in a handler. To look beyond it, this saves the result
+        in `self.earlier` and raises ExcludeFailure. The builder then prunes the steps that raise
+        there, and calls this method again.
+        """
         exploration = dispatch.explore(
             self.builder, model, self.engine, self.options, self.progress, **self.resources
         )
@@ -120,7 +126,11 @@ class Check:
         raise ExcludeFailure(error)
 
     def error_to_exclude(self, result: Result) -> BaseException | None:
-        """Return the exception that ended a search, if another search should go past it."""
+        """Return the exception that ended a search, if another search should go past it.
+
+        That search prunes the steps that raise at the same place. There is none after Ctrl-C, with
+        the option `first` (stop at the first violation), on Spark, or with a checkpoint.
+        """
         if result.failure is None or result.stats.interrupted:
             return None
         if self.options.first or not self.is_local:
@@ -131,6 +141,11 @@ class Check:
         return last.error if self.builder.can_exclude(last.error) else None
 
     def result_of(self, model: Model, exploration: Exploration) -> Result:
+        """Turn the engine's `exploration` of `model` into a result with replayed traces.
+
+        An exception in a handler becomes a violation of `no_exception`. `shortest` collects the
+        properties whose trace is known to be a shortest one; symmetry reduction preserves that.
+        """
         verdicts = dict(exploration.verdicts)
         shortest = {*shortest_traces(model, exploration)}
         if (failure := failure_of(model, exploration)) is not None:
@@ -165,7 +180,11 @@ class Check:
 
 
 def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
-    """Return the path to a handler's exception. Any other error in a step is raised."""
+    """Return the path to a handler's exception. Any other error in a step is raised.
+
+    Returns None if no step raised. The path is the steps that lead to the failing state, followed
+    by the step that raised.
+    """
     failed = exploration.failed
     if failed is None:
         return None
@@ -178,6 +197,7 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
 def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
     """Yield the properties whose trace the engine guarantees to be a shortest one."""
     for prop in model.properties:
+        # A liveness counterexample is known to be shortest only if the whole graph was seen.
         is_settled = exploration.complete or prop.kind not in LIVENESS_KINDS
         if is_settled and prop.name not in exploration.not_shortest:
             yield prop.name
@@ -193,12 +213,18 @@ def make_result(
     shortest: Collection[str] = (),
     exploration: Exploration | None = None,
 ) -> Result:
-    """Return the result for an engine's verdicts. A trace that fails to replay is not reported."""
+    """Return the result for an engine's verdicts. A trace that fails to replay is not reported.
+
+    `shortest` names the properties whose trace is known to be a shortest one. `model` is None if
+    nothing could be checked. `exploration` is the outcome of an exhaustive search, and is used for
+    warnings.
+    """
     system = builder.system
     properties = {}
     disagreements = []
     seed = None if stats.sampling is None else stats.sampling.seed
     declared = () if model is None else model.properties
+    # A property without predicates was never evaluated. Its note says why it holds vacuously.
     unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
     for name, verdict in (builder.all_verdicts(verdicts) | dict(verdicts)).items():
         if isinstance(verdict, Holds) and unmatched.get(name):
@@ -236,7 +262,11 @@ def make_result(
 
 
 def combine(earlier: Result, later: Result) -> Result:
-    """Return the verdicts and counts of the later search, with the traces of both."""
+    """Return the verdicts and counts of the later search, with the traces of both.
+
+    `earlier` ended at an exception in a handler, and `later` searched again without the steps that
+    raise there. Further exceptions are listed as `no_exception-2`, `no_exception-3` and so on.
+    """
     properties = {
         name: best_result(prop, later[name]) if prop.failure is None else prop
         for name, prop in earlier.properties.items()
@@ -252,7 +282,11 @@ def combine(earlier: Result, later: Result) -> Result:
 
 
 def best_result(earlier: PropertyResult, later: PropertyResult) -> PropertyResult:
-    """Return the result with the shorter trace, or else the later verdict with its exclusion."""
+    """Merge one property's results from a search that hit an exception and from its repetition.
+
+    The `later` search pruned the steps that raise. The shorter trace wins. Without any trace, the
+    later verdict applies, and a decided one is marked as not covering executions that raise.
+    """
     if earlier.trace is not None and (
         later.trace is None or earlier.trace.length < later.trace.length
     ):

@@ -35,6 +35,7 @@ def defer_interrupts() -> Iterator[None]:
     A second interrupt is raised immediately. Blocks may be nested.
     """
     deferred = [sig for sig in STOP_SIGNALS if signal.getsignal(sig) is signal.default_int_handler]
+    # Only the main thread can set handlers. In a nested block, they are already replaced.
     if threading.current_thread() is not threading.main_thread() or not deferred:
         yield
         check_interrupt()
@@ -59,6 +60,7 @@ def check_interrupt() -> None:
 
 
 def _record_interrupt(signum: int, frame: FrameType | None) -> None:
+    """Signal handler: record a first interrupt and start its grace period; raise on a second."""
     check_interrupt()
     _pending.set()
     _set_alarm(GRACE_SECONDS)

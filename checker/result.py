@@ -85,6 +85,7 @@ class PropertyResult:
         """The scope of the verdict, if a queue exceeded the network's `capacity`."""
         if self.bounds is None or "capacity=" not in self.bounds:
             return None
+        # Move "(exceeded on ...)" to the end, after the other bounds.
         bounds = re.sub(r" \((exceeded on .*)\)(.*)", r"\2; \1", self.bounds)
         return f"{'no violation' if self.ok else 'not reached'} in runs that stay within {bounds}"
 
@@ -127,6 +128,7 @@ class PropertyResult:
     def cells(self) -> tuple[str, str, str]:
         """Return the verdict, the trace's length and the details, as a table shows them."""
         length = "" if self.trace is None else str(self.trace.length)
+        # A property that holds has a reason only if it holds vacuously.
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
         if self.failed and self.trace is not None:
             reason = str(self.trace.displayed_violation or "")
@@ -148,6 +150,11 @@ class PropertyResult:
         return f"a {'shortest ' * self.shortest}{noun}, {length} step{'s' * (length != 1)}"
 
     def to_json(self, path: Path | None = None) -> dict[str, Any]:
+        """Return the property's entry in `--json` output. `path` is where its trace was saved.
+
+        "breach" describes the violation: the part of the property that failed, and the values
+        involved.
+        """
         trace = self.trace
         violation = trace.violation if trace is not None and self.failed else None
         record = {
@@ -208,6 +215,10 @@ class Result:
     uncovered_guards: Mapping[str, list[str]] | None = None  # for `check --counts`
 
     def __getitem__(self, key: PropertyName) -> PropertyResult:
+        """Return the result for a property, given its name or function. Raises UsageError.
+
+        The built-in `no_exception` (no handler raises) can always be looked up.
+        """
         name = property_name(key)
         if name in self.properties:
             return self.properties[name]
@@ -313,6 +324,10 @@ class Result:
         return None if self[name].ok else self.explain(name, "and was expected to hold")
 
     def why_not_violated(self, name: str, within: int | None) -> str | None:
+        """Return the message of a failed `assert_violated`, or None if it passes.
+
+        `within` is the most steps that the counterexample may have; None allows any number.
+        """
         prop = self[name]
         bound = "" if within is None else f" within {within} steps"
         if not prop.failed:
@@ -324,11 +339,16 @@ class Result:
         )
 
     def explain(self, name: str, expectation: str) -> str:
-        """Return the message of a failed assertion, with the counterexample if there is one."""
+        """Return the message of a failed assertion, with the counterexample if there is one.
+
+        `expectation` continues the sentence about the property `name`, as in "and was expected to
+        hold".
+        """
         prop = self[name]
         phrases = {"holds": "holds", "holds-within": "is neither proved nor refuted"}
         phrase = phrases.get(prop.status, f"is {prop.cells()[0].replace('-', ' ')}")
         reason = f": {prop.reason}" if prop.reason and prop.trace is None else ""
+        # If an exception left the property undecided, the trace to that exception is shown.
         shown = self[NO_EXCEPTION] if prop.undecided and self.failure else prop
         evidence = (
             [f"{shown.caption()}:", str(shown.trace)] if shown.trace else self.stats.summary()

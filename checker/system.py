@@ -137,7 +137,11 @@ class System(ABC):
         return replace(self, selected=())
 
     def with_branch_limits(self, at_least: Mapping[str, int]) -> Self:
-        """Return the system with each of these limits raised to the given value."""
+        """Return the system with each of these limits raised to the given value.
+
+        A branch limit is the number of outcomes that the model provides for one kind of step. It is
+        1 unless listed. No limit is lowered.
+        """
         raised = {key: max(n, self.branch_limits.get(key, 1)) for key, n in at_least.items()}
         return replace(self, branch_limits={**self.branch_limits, **raised})
 

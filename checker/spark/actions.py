@@ -50,6 +50,7 @@ class ClassicJobs:
         self.group = f"roamcheck-{uuid4().hex}"
 
     def new_thread(self, target: Callable[[], None]) -> threading.Thread:
+        """Return an unstarted thread that inherits the caller's Spark local properties."""
         from pyspark import InheritableThread
 
         return InheritableThread(target=target, session=self.session, daemon=True)
@@ -61,6 +62,7 @@ class ClassicJobs:
         yield
 
     def progress(self) -> TaskProgress:
+        """Return the task counts, summed over the stages of this group's jobs."""
         tracker = self.session.sparkContext.statusTracker()
         # The tracker returns None for a job or stage that it has no record of.
         jobs = filter(None, map(tracker.getJobInfo, tracker.getJobIdsForGroup(self.group)))
@@ -195,6 +197,7 @@ def task_slots(session: Any) -> int:
 
     # Under dynamic allocation, only a pending task makes Spark request an executor.
     run_with_progress(session, lambda: session.range(0, 1, 1, 1).collect(), require_executor)
+    # Executors register one by one, so poll until the number stops growing.
     previous = 0
     slots = run_with_progress(session, lambda: parallelism(session))
     while slots > previous and not is_connect(session):

@@ -54,6 +54,11 @@ class BundleBuilder:
     """Computes the closure of a model's imports, and the files that its strings name."""
 
     def __init__(self, search_path: Iterable[str], strings: Iterable[str] = ()) -> None:
+        """Start with no modules.
+
+        `search_path` lists the folders in which imports are looked up. `strings` may name data
+        files although they are in no source file, as the values of parameters do.
+        """
         self.search_path = [os.path.abspath(entry) for entry in search_path]
         self.modules: dict[str, Path] = {}  # to be shipped
         self.scanned: set[Path] = set()  # sources whose strings may name files
@@ -80,7 +85,12 @@ class BundleBuilder:
             self.add_import(imported, is_required=path in self.scanned)
 
     def add_import(self, name: str, is_required: bool = True) -> None:
-        """Add the module `name` if it can be shipped, or else record it as a library."""
+        """Add the module `name` to the bundle, or record it as a library that executors need.
+
+        The user's modules, other parts of a shipped package, and small pure-Python packages are
+        shipped. Any other module is recorded only if `is_required`, which is false for the imports
+        of a shipped third-party package.
+        """
         top = top_level(name)
         if name in self.visited or top in NEVER_SHIPPED:
             return
@@ -114,11 +124,15 @@ class BundleBuilder:
                 self.folder_names.update(map(string_pattern, path_operands(node)))
 
     def add_dynamic_imports(self) -> None:
-        """Add the modules that a string names, and all modules of the user's packages."""
+        """Add the modules that a string names, and all modules of the user's packages.
+
+        Does nothing unless the scanned code mentions an import function such as `import_module`.
+        """
         count = -1  # repeat until no module is added, since each brings new strings
         while self.imports_dynamically and count != len(self.modules):
             count = len(self.modules)
             for pattern in sorted(filter(is_specific, self.patterns)):
+                # A dotted module name, in which `*` stands for a computed part.
                 if re.fullmatch(r"[\w*]+(\.[\w*]+)*", pattern):
                     for root in filter(is_user_path, self.search_path):
                         for suffix in (".py", "/__init__.py"):
@@ -134,7 +148,12 @@ class BundleBuilder:
             self.add_import(dotted.removesuffix(".__init__"))
 
     def named_files(self, folders: set[Path]) -> Iterator[Path]:
-        """Yield the files that the strings name, relative to any of `folders`."""
+        """Yield the files that the strings name, relative to any of `folders`.
+
+        The strings are those of the model's code. `patterns` has all of them, as glob patterns.
+        `folder_names` has those that are used as part of a path; if one names a folder, the files
+        below it are yielded too.
+        """
         names = [name for name in self.folder_names if is_specific(name)]
         patterns = [pattern for pattern in self.patterns if is_specific(pattern)]
         for folder in folders:
@@ -157,6 +176,7 @@ class BundleBuilder:
         named = {Path(os.path.abspath(path)) for path in self.named_files(folders)}
         data = sorted((named | self.data) - self.scanned - {*self.modules.values()})
         contents = {path: path.read_bytes() for path in self.modules.values()} | read_data(data)
+        # Only base names are hashed, so that moving the project keeps the digest.
         hashes = [
             (path.name, sha256(contents[path]).hexdigest() if path in contents else stamp(path))
             for path in [*sorted(self.modules.values()), *data]
@@ -203,7 +223,10 @@ def read_data(paths: Iterable[Path]) -> dict[Path, bytes]:
 
 
 def list_files(folder: Path) -> list[Path]:
-    """Return the visible files below `folder`, breadth first, from MAX_LISTED_FILES entries."""
+    """Return the files below `folder`, breadth first, among its first MAX_LISTED_FILES entries.
+
+    Hidden entries, `__pycache__` and folders of sweep results are skipped.
+    """
     entries = [folder]
     for entry in entries:  # the list grows during the loop
         if len(entries) > MAX_LISTED_FILES:
@@ -217,7 +240,10 @@ def list_files(folder: Path) -> list[Path]:
 
 
 def small_library_files(origin: Path) -> list[Path]:
-    """Return the files of an installed package if it is small and pure Python, or else none."""
+    """Return the files of an installed package if it is small and pure Python, or else none.
+
+    `origin` is the package's `__init__.py`, or the only file of a top-level module.
+    """
     files = list_files(origin.parent) if origin.stem == "__init__" else [origin]
     is_pure = not any(path.suffix in NATIVE_SUFFIXES for path in files)
     return files if is_pure and sum(p.stat().st_size for p in files) <= MAX_LIBRARY_BYTES else []
@@ -242,6 +268,7 @@ def string_pattern(node: ast.AST) -> str:
             pattern = f"{string_pattern(node.left)}/{string_pattern(node.right)}"
         case _:
             pattern = "*"
+    # A computed leading folder is dropped, which leaves a relative pattern.
     return re.sub(r"\*+", "*", pattern).removeprefix("*/")
 
 

@@ -67,7 +67,10 @@ class SparkJobError(RuntimeError):
 
 
 def translate_spark_error(error: BaseException) -> Exception:
-    """Return an EngineSetupError for misconfigured executors, otherwise a SparkJobError."""
+    """Return an EngineSetupError for misconfigured executors, otherwise a SparkJobError.
+
+    An executor's exception reaches the driver only as text, so its type is recognized by name.
+    """
     if isinstance(error, RoamcheckError | SparkJobError):
         return error
     summary = summarize_error(error)
@@ -130,6 +133,7 @@ def summarize_error(error: BaseException) -> str:
 
 def python_exception(text: str) -> str:
     """Return the line of Spark's error text that holds a Python exception, or an empty string."""
+    # A worker that could not start: Spark quotes its output, which ends with the exception.
     failed_start = re.search(
         r"Error from python worker:\n(.*?)\n\s*PYTHONPATH was:", text, re.DOTALL
     )

@@ -107,6 +107,7 @@ def java_version(java: str) -> int | None:
         )
     except (OSError, subprocess.TimeoutExpired):
         return None
+    # Java 8 and older report their version as "1.8".
     version = re.search(r'version "(?:1\.)?(\d+)', process.stderr + process.stdout)
     return int(version[1]) if version is not None else None
 
@@ -139,6 +140,9 @@ class Gateway:
         """Start the JVM with Spark `properties` and its files in `scratch`.
 
         Raises EngineSetupError.
+
+        `loopback` binds Spark to 127.0.0.1. `fast_start` adds JVM flags that shorten start-up but
+        slow down long-running Java code.
         """
         self.log = scratch / "java.log"
         connection_file = scratch / "gateway"
@@ -217,7 +221,11 @@ class Gateway:
 
 
 def java_command(properties: Mapping[str, str], scratch: Path, fast_start: bool) -> list[str]:
-    """Return the command line that starts the JVM. Raises EngineSetupError."""
+    """Return the command line that starts the JVM. Raises EngineSetupError.
+
+    `properties` is the Spark configuration. `scratch` is the folder for the JVM's logging
+    configuration and temporary files. `fast_start` trades peak speed for start-up time.
+    """
     home = spark_home()
     conf = dict(properties)
     conf_dirs = [

@@ -47,6 +47,7 @@ class PickledObject:
         """Return the object, and the project in whose context its code must run."""
         workspace = open_workspace(self.bundle)
         cwd = self.bundle.cwd
+        # An object has no model file, so the driver's working directory stands in for one.
         layout = ProjectLayout(path=cwd, module_name="", roots=(), fallback_roots=(cwd,))
         project = ShippedProject(layout, workspace)
 
@@ -74,15 +75,25 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
     """Reports the imports and strings of the code that it pickles to a `BundleBuilder`."""
 
     def __init__(self, builder: BundleBuilder, by_value: set[str], files: Iterable[str]) -> None:
+        """Create a pickler that writes to `self.output`.
+
+        `by_value` names the modules whose contents are copied into the pickle instead of imported.
+        `files` are the driver's paths of the shipped files.
+        """
         self.output = io.BytesIO()
         super().__init__(self.output)  # type: ignore[no-untyped-call,unused-ignore]
         self.builder = builder
         self.by_value = by_value
         self.paths = {path for file in files for path in (file, os.path.dirname(file))} - {os.sep}
+        # The qualified name of each class that was pickled by value, which cloudpickle drops.
         self.class_names: dict[type, str] = {}
 
     def persistent_id(self, obj: object) -> tuple[bool, bytes] | None:
-        """Mark the paths of shipped files, such as `__file__`, for relocation."""
+        """Mark the path of a shipped file or its folder, such as `__file__`, for relocation.
+
+        Returns (whether it is a `str` and not a `Path`, the encoded path). None makes pickle treat
+        the object as usual.
+        """
         if (type(obj) is str or isinstance(obj, Path)) and str(obj) in self.paths:
             return isinstance(obj, str), os.fsencode(obj)
         return None
@@ -96,11 +107,13 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
             self.builder.add_import(top_level(obj.__name__))
         elif isinstance(obj, cached_property):  # holds a lock in Python 3.11
             return cached_property, (obj.func,), {"attrname": obj.attrname}
+        # Such a wrapper is otherwise pickled by name, which would not copy the user's function.
         elif isinstance(obj, _lru_cache_wrapper) and obj.__module__ in self.by_value:
             return cached_function, (obj.__wrapped__, obj.cache_parameters())
         reduced = super().reducer_override(obj)  # type: ignore[no-untyped-call,unused-ignore]
         if isinstance(obj, type | FunctionType) and reduced is NotImplemented:  # pickled by name
             self.builder.add_import(top_level(obj.__module__ or "builtins"))
+        # CLASS_IDS is cloudpickle's table of the classes that it pickles by value.
         elif isinstance(obj, type) and obj in CLASS_IDS:
             self.class_names[obj] = obj.__qualname__
             if "__slots__" in vars(obj) and not issubclass(obj, Enum):
@@ -128,7 +141,11 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
 
 
 def with_slots(cls: type, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Amend cloudpickle's recipe for a class, which sets `__slots__` too late to take effect."""
+    """Amend cloudpickle's recipe for a class, which sets `__slots__` too late to take effect.
+
+    `reduced` is that recipe: (function that creates the class, its arguments, *state to set
+    afterwards). The result has `__slots__` in the namespace with which the class is created.
+    """
     create, (metaclass, name, _, namespace, *tracking), *state = reduced
     early = {key: vars(cls)[key] for key in ("__slots__", "__orig_bases__") if key in vars(cls)}
     return create, (metaclass, name, cls.__bases__, namespace | early, *tracking), *state
@@ -140,7 +157,10 @@ def cached_function(function: Any, options: dict[str, Any]) -> Any:
 
 
 def imports_in(code: CodeType, package: str | None) -> Iterator[str]:
-    """Yield every name that may be a module imported by `code`, with its parent packages."""
+    """Yield every name that may be a module imported by `code`, with its parent packages.
+
+    `package` is the one against which relative imports are resolved.
+    """
     steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
     # An import compiles to three instructions: load the level, load the members, IMPORT_NAME.
     for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
@@ -178,7 +198,10 @@ def user_modules_by_value(model_module: str) -> Iterator[set[str]]:
 
 
 def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
-    """Pickle `value` for executors that have none of the user's files. Raises ShippingError."""
+    """Pickle `value` for executors that have none of the user's files. Raises ShippingError.
+
+    `strings` may name further data files to ship, as the values of parameters do.
+    """
     builder = BundleBuilder(sys.path, strings)
     class_names: dict[type, str] = {}
     files: set[str] = set()

@@ -89,6 +89,7 @@ def is_connect(session: object) -> bool:
 
 
 def is_stopped(session: Any) -> bool:
+    """Return whether `stop` was called. A classic session then has no Java context, `_jsc`."""
     return bool(session.is_stopped if is_connect(session) else session.sparkContext._jsc is None)
 
 
@@ -162,6 +163,9 @@ def classic_session(
 
     In local mode, failed tasks are retried and Spark listens on loopback only. Local files go to a
     temporary folder. The caller's SIGINT handler is preserved.
+
+    `overrides` are Spark properties that replace the defaults, and `name` is the application's
+    name. `fast_start` trades the JVM's peak speed for start-up time.
     """
     submitted = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started the JVM
     url = None if submitted and master is None else with_retries(master or DEFAULT_MASTER)
@@ -201,7 +205,11 @@ def classic_session(
 def start_session(
     master: str | None, settings: Mapping[str, str], name: str, gateway: Gateway | None
 ) -> SparkSession:
-    """Create the session on a running JVM. Raises EngineSetupError."""
+    """Create the session on a running JVM. Raises EngineSetupError.
+
+    `gateway` is the JVM that this process started, or None if spark-submit started it. A `master`
+    of None keeps the one that spark-submit was given.
+    """
     from pyspark.sql import SparkSession
 
     builder = SparkSession.builder.appName(name)
@@ -261,7 +269,10 @@ def ship_wheels(session: SparkSession, scratch: Path) -> None:
 
 
 def stop_session(session: SparkSession, owns_gateway: bool) -> None:
-    """Stop the session, so that this process can start another."""
+    """Stop the session, so that this process can start another.
+
+    `owns_gateway` says that this process started the JVM, so PySpark must forget its connection.
+    """
     with suppress(Exception), warnings.catch_warnings():  # the JVM may have exited
         warnings.simplefilter("ignore")
         session.stop()
@@ -280,13 +291,17 @@ def reset_gateway() -> None:
 
 
 def default_properties(master: str | None, scratch: Path) -> dict[str, str]:
-    """Return the Spark properties that apply unless the user overrides them."""
+    """Return the Spark properties that apply unless the user overrides them.
+
+    `scratch` is the temporary folder for Spark's local files.
+    """
     properties = {
         **BASE_PROPERTIES,
         "spark.local.dir": str(scratch),
         "spark.sql.warehouse.dir": str(scratch / "warehouse"),
         "spark.sql.artifact.isolation.enabled": "false",
     }
+    # This variable tells the Python workers that they can read the driver's files directly.
     if is_local(master):
         properties[f"spark.executorEnv.{DRIVER_VARIABLE}"] = DRIVER_ID
     if is_loopback(master):
@@ -334,6 +349,7 @@ def validate_master(master: str) -> None:
             f"--master {master}: invalid Spark master; expected local[*], local[N],"
             " spark://HOST:PORT, sc://HOST:PORT, yarn or k8s://HOST:PORT"
         )
+    # The other masters, local mode and YARN, have no address to try.
     scheme = re.match(r"spark://|sc://|k8s://(?:https?://)?", master)
     if scheme is None:
         return

@@ -46,6 +46,8 @@ class ShippedTarget(ABC):
 
 @dataclass(frozen=True, repr=False)
 class ShippedScenario(ShippedTarget):
+    """A parsed TOML scenario, or its loaded system. `file` is the target as the user wrote it."""
+
     scenario: Scenario | System
     file: str | None
 
@@ -105,6 +107,11 @@ class ShippedSystem(ShippedTarget):
     attributes: Mapping[str, Any] = field(default_factory=dict)
 
     def load(self, **options: Any) -> System:
+        """Load `target`, apply the driver's settings again, and check that they took effect.
+
+        `assumptions` holds keywords of the `Network`, and `attributes` fields of the system. Raises
+        ShippingError if the result does not have the digest that the driver computed.
+        """
         system = self.target.load(params=as_params(self.params))
         if isinstance(system, NetworkSystem):
             network = system.network
@@ -135,7 +142,11 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
 
 
 def ship_system(system: System) -> ShippedSystem:
-    """Return a picklable snapshot of a loaded model. Raises ShippingError."""
+    """Return a picklable snapshot of a loaded model. Raises ShippingError.
+
+    A scenario is sent as it is. A network is sent as its files if loading them again gives the same
+    network, and is pickled otherwise.
+    """
     target: ShippedTarget
     # The params, assumptions and attributes. Only a model that is loaded anew needs them.
     settings: tuple[Mapping[str, Any], ...] = ()
@@ -159,6 +170,7 @@ def ship_system(system: System) -> ShippedSystem:
 
 def is_reloadable(system: NetworkSystem, project: Project) -> bool:
     """Return whether loading the system's file again gives the same network."""
+    # A parameter that is not a literal is recorded as "<object ...>", and cannot be rebuilt.
     has_objects = any(text.startswith("<object ") for text in system.params.values())
     # The caller may have assigned to the globals of a module that it shares with the model.
     shared = (sys.modules.get(n) for n in project.sources if n not in project.modules)
@@ -167,7 +179,10 @@ def is_reloadable(system: NetworkSystem, project: Project) -> bool:
 
 
 def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedFile:
-    """Bundle the project's modules, and the data files that its code or `strings` name."""
+    """Bundle the project's modules, and the data files that its code or `strings` name.
+
+    `target` is "FILE.py:NAME" or "module:NAME", and `project` has already imported it.
+    """
     roots = [os.path.abspath(root) for root in project.roots]
     builder = BundleBuilder([*roots, *sys.path, *project.fallback_roots], strings)
     files = {name: path.absolute() for name, path in project.find_sources().items()}
@@ -202,7 +217,10 @@ def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
 
 
 def strings_in(params: Iterable[Mapping[str, object]]) -> set[str]:
-    """Return the parameter values that may name files."""
+    """Return the parameter values that may name files.
+
+    `params` has one mapping of parameter names to values for each configuration.
+    """
     values = (value for point in params for value in point.values())
     texts = {str(value).strip("'\"") for value in values if isinstance(value, str | Path)}
     return {text for text in texts if not text.isdigit()}

@@ -36,7 +36,9 @@ class Workspace:
     def __init__(self, bundle: Bundle, root: str = "") -> None:
         self.bundle = bundle
         self.root = root
+        # The local paths of the empty files that stand in for files that were not shipped.
         self.placeholders = {self.path(file) for file in bundle.omitted} if root else set()
+        # The message of the latest ShippingError, which `activate` raises again on exit.
         self.failure: str | None = None
 
     def path(self, driver_path: str) -> str:
@@ -86,7 +88,11 @@ class Workspace:
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """Import hook: prefer a shipped module to any installed one of the same name."""
+        """Import hook: prefer a shipped module to any installed one of the same name.
+
+        Raises ShippingError for a library that the model needs, but that is neither shipped nor
+        installed. Otherwise returns None, which leaves the module to the other finders.
+        """
         if name in self.bundle.packages:
             return PathFinder.find_spec(name, [self.path(self.bundle.packages[name])])
         others = (finder for finder in sys.meta_path if not isinstance(finder, Workspace))
@@ -100,7 +106,11 @@ class Workspace:
         return None
 
     def on_open(self, path: str, flags: int) -> None:
-        """Audit hook: raise ShippingError if the model opens a placeholder for reading."""
+        """Audit hook: raise ShippingError if the model opens a placeholder for reading.
+
+        A placeholder is the empty stand-in for a file that was not shipped. `flags` are those of
+        `os.open`.
+        """
         if path not in self.placeholders:
             return
         if flags & os.O_TRUNC:  # the model overwrites the file, so it may read it afterwards
@@ -119,6 +129,7 @@ def open_workspace(bundle: Bundle) -> Workspace:
     is_local = bundle.driver_id in (DRIVER_ID, os.environ.get(DRIVER_VARIABLE))
     if is_local and (original := Workspace(bundle)).is_intact():
         return original
+    # Copies are cached for each process. The digest does not cover paths, so the key adds them.
     key = (os.getpid(), bundle.digest, bundle.cwd, bundle.omitted, *bundle.files)
     if key not in _unpacked or not _unpacked[key].is_intact():
         cleanup = ExitStack()
@@ -138,6 +149,7 @@ def install_audit_hook() -> None:
     """Report every `open` to the active workspace. Runs once, as a hook cannot be removed."""
 
     def audit(event: str, args: tuple[Any, ...]) -> None:
+        # The arguments of this event are (path or file descriptor, mode, flags).
         if event == "open" and _active and not isinstance(args[0], int):
             _active[-1].on_open(os.path.abspath(os.fsdecode(args[0])), args[2])
 
@@ -156,19 +168,30 @@ class ProjectLayout:
 
 
 class ShippedProject(Project):
-    """A project that imports from a workspace, whatever the process has imported before."""
+    """A model file and its modules, imported from the files that were shipped to an executor.
+
+    The shipped modules are used whatever the process has imported before.
+    """
 
     def __init__(self, layout: ProjectLayout, workspace: Workspace) -> None:
+        """Translate the driver's paths in `layout` to those of the local files in `workspace`.
+
+        `layout.path` is the model file. Imports search `roots` before `sys.path`, and
+        `fallback_roots` after it.
+        """
         roots = [Path(workspace.path(root)) for root in layout.roots]
         super().__init__(Path(workspace.path(layout.path)), layout.module_name, roots)
         self.layout = layout
         self.workspace = workspace
+        # Traces identify the model by its path on the driver, not by that of the copy.
         self.origin = layout.path
         self.fallback_roots = [workspace.path(root) for root in layout.fallback_roots]
+        # Already imported modules with these top-level names are set aside while the model runs.
         self.hidden = set(workspace.bundle.packages)
 
     @contextmanager
     def imports(self) -> Iterator[None]:
+        """Run the block with the shipped modules and working directory. Blocks may be nested."""
         if self.is_active:
             yield
             return
@@ -176,7 +199,9 @@ class ShippedProject(Project):
             yield
 
     def owns(self, name: str, module: ModuleType) -> bool:
+        """Return whether a module is shipped or the user's own, and so private to this project."""
         return top_level(name) in self.workspace.bundle.packages or super().owns(name, module)
 
     def find_sources(self) -> dict[str, Path]:
+        """Return the local path of each source file that the driver found, by module name."""
         return {name: Path(self.workspace.path(file)) for name, file in self.layout.files.items()}

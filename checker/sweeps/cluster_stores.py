@@ -81,6 +81,7 @@ class RemoteStore(ClusterStore):
         return None
 
     def manifest(self) -> dict[str, Any] | None:
+        """Return the record of what the stored rows depend on, or None if there is none."""
         if (frame := self.open_text(MANIFEST)) is None:
             return None
         with self.translating_errors():
@@ -89,6 +90,11 @@ class RemoteStore(ClusterStore):
         return store.parse_manifest(text, f"{self.location}/{MANIFEST}")
 
     def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
+        """Write the manifest of a new sweep, or raise FileError unless the stored one can resume.
+
+        `kind` is the type of work, `asked` holds the inputs that the rows depend on, and
+        `questions` is the number of configurations. `resume` permits reusing stored rows.
+        """
         stored = self.manifest()
         text = json.dumps(store.make_manifest(kind, asked, questions))
         if stored is None:
@@ -104,7 +110,10 @@ class RemoteStore(ClusterStore):
             )
 
     def create(self, manifest: str) -> None:
-        """Write the manifest, which also proves that the executors can write here."""
+        """Write the manifest, which also proves that the executors can write here.
+
+        Raises FileError if the folder already has an entry with the name of a result table.
+        """
         for name in ("jobs", "violations"):
             if self.open_text(name) is not None:
                 raise store.foreign_entry_error(self.location, name)
@@ -127,6 +136,7 @@ class RemoteStore(ClusterStore):
         frames.append_parquet(frame, f"{self.location}/jobs")
 
     def export_violations(self) -> None:
+        """Append a row to the table `violations` for each trace of a job that it lacks."""
         with self.translating_errors():
             violations = self.frame().selectExpr(*IDENTITY.names, "inline(traces)")
             exported = self.table("violations", VIOLATIONS)
@@ -153,6 +163,7 @@ class CachedStore(ClusterStore):
         return reduce(lambda left, right: left.union(right), parts)
 
     def write(self, frame: DataFrame) -> None:
+        """Compute `frame`, and keep it in the executors' cache as one more of `parts`."""
         # Spark caches by query plan, so an equal sweep would otherwise share these rows.
         frame = frame.where(f"job != '{uuid4()}'")
         self.parts.append(frame.persist())

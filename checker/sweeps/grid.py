@@ -44,7 +44,10 @@ def combine(params: Mapping[str, Sequence[str]]) -> list[Point]:
 
 
 def parse_axis(name: str, text: str) -> list[str]:
-    """Return the values of a comma-separated list of values and ranges. Raises UsageError."""
+    """Return the values of a comma-separated list of values and ranges. Raises UsageError.
+
+    `text` is what follows `--set name=`. For example, "1..3,7" gives "1", "2", "3" and "7".
+    """
     values: list[str] = []
     items = [text] if "(" in text else text.split(",")  # commas in parentheses separate nothing
     for item in items:
@@ -65,7 +68,11 @@ def parse_axis(name: str, text: str) -> list[str]:
 
 
 def as_axis(name: str, values: Any) -> list[Any]:
-    """Return the items of a collection. A string, a mapping or a scalar is a single item."""
+    """Return the items of a collection. A string, a mapping or a scalar is a single item.
+
+    These are the values that the parameter `name` takes in a sweep. A set is sorted, so that the
+    order is reproducible. Raises UsageError for no values or too many.
+    """
     values = from_numpy(values)
     if isinstance(values, str | bytes | Mapping) or not isinstance(values, Iterable):
         return [values]
@@ -82,6 +89,7 @@ def from_numpy(value: Any) -> Any:
 
 def value_text(name: str, value: object) -> str:
     """Return the value as `--set` takes it, so that a job's trace can be replayed."""
+    # A string needs no quotes unless it would be read back as a boolean or another literal.
     if type(value) is str and value.lower() not in BOOLEANS and parse_literal(value) == value:
         return value
     text = param_texts({name: value})[name]

@@ -100,6 +100,9 @@ def make_chunks(jobs: Iterable[Job], slots: int) -> list[list[Job]]:
     """Group jobs into chunks of one Spark task each, the longest jobs first.
 
     Chunks shrink with the remaining work (guided self-scheduling), so the slots finish together.
+
+    `slots` is the number of tasks that can run at once, and a job's `cost` is its estimated
+    seconds.
     """
     ordered = sorted(jobs, key=lambda job: -job.cost)
     remaining = sum(job.cost for job in ordered)

@@ -70,6 +70,13 @@ class LocalStore(Store):
         return min(path.glob("part-*"), default=path) if os.path.isdir(path) else path
 
     def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
+        """Write the manifest, after checking that any stored rows may be reused.
+
+        `kind` is the type of work, `asked` holds the inputs that the rows depend on, and
+        `questions` is the number of configurations. With `resume`, rows of the same inputs are
+        kept, and those of another release are moved to a subfolder. Any other stored rows raise
+        FileError.
+        """
         stored = self.manifest()
         # Through JSON and back, so that it compares equal to a stored one (tuples become lists).
         current = json.loads(json.dumps(store.make_manifest(kind, asked, questions)))
@@ -87,7 +94,12 @@ class LocalStore(Store):
             path.with_name(f".{path.name}.crc").unlink(missing_ok=True)  # Hadoop's, now outdated
 
     def claim(self, manifest: Mapping[str, Any], resume: bool) -> None:
-        """Make room in a folder without a manifest, which may hold an earlier release's grid."""
+        """Make room in a folder without a manifest, which may hold an earlier release's grid.
+
+        A grid is the result of a parameter sweep in the earlier format; with `resume` it is moved
+        to a subfolder. `manifest` describes the new sweep. Raises FileError if unrelated files have
+        the names of results.
+        """
         for name in TABLES:
             if (self.path / name).exists():
                 raise store.foreign_entry_error(self.location, name)
@@ -96,6 +108,7 @@ class LocalStore(Store):
             legacy = (parse_object(read_text(str(path))) if path.exists() else None) or {}
             reject_newer(path, legacy.get("format"), legacy.get("version"))
             self.archive(GRID_ENTRIES, manifest, resume)
+        # A `runs.parquet` without `grid.jsonl` is not taken for such a grid.
         elif (self.path / GRID_ENTRIES[0]).exists():
             raise store.foreign_entry_error(self.location, GRID_ENTRIES[0])
         elif resume:
@@ -113,7 +126,12 @@ class LocalStore(Store):
         return sorted((self.path / table).glob("[!._]*.parquet"))
 
     def superseded(self, files: Sequence[Path] | None = None) -> dict[Path, set[int]]:
-        """Return, by file, the indices of the rows that another row of their job precedes."""
+        """Return, by file, the indices of the rows that lose to another row of the same job.
+
+        A retried job has several rows. A result wins over an error, and then the latest attempt
+        wins. Raises FileError for a damaged file.
+        """
+        # By job: the (sort key, file, row index) of its best row so far.
         best: dict[str, tuple[tuple[bool, int, float], Path, int]] = {}
         indices: dict[Path, set[int]] = {}
         for path in self.files() if files is None else files:
@@ -135,6 +153,7 @@ class LocalStore(Store):
             yield from without(read_rows(path, columns), superseded.get(path, set()))
 
     def frame(self) -> DataFrame:
+        """Return a DataFrame with one row for each job, even if a retry has stored several."""
         files = self.files()
         frame = self.read_frame(files, self.schema)
         return frames.deduplicate(frame) if self.superseded(files) else frame
@@ -184,13 +203,17 @@ class LocalStore(Store):
                 path.unlink(missing_ok=True)
         with suppress(FileError):  # on a full disk, the rows stay and `rows` skips them
             for path, indices in self.superseded().items():
+                # Replace the file by one with its other rows, if a sweep has written it.
                 if PART.fullmatch(path.name):
                     if kept := without(read_rows(path), indices):
                         self.append(to_table(kept, self.schema))
                     path.unlink(missing_ok=True)
 
     def export_violations(self) -> None:
-        """Give each file of `jobs/` a file of the same name in `violations/`."""
+        """Give each file of `jobs/` a file of the same name in `violations/`, with a row per trace.
+
+        Exported files whose counterpart in `jobs/` is gone are deleted.
+        """
         names = {path.name for path in self.files("jobs")}
         exported = {path.name for path in self.files("violations")}
         for name in filter(PART.fullmatch, exported - names):

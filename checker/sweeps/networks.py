@@ -36,12 +36,18 @@ class NetworkChecker(JobChecker):
     reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
 
     def identify(self, job: Job) -> Row:
+        """Return the columns that name the job's model, parameter values and world."""
         point, world = job.payload
         label = " ".join(f"{name}={value}" for name, value in point.items())
         names = {"place": self.place, "network": self.name}
         return {**names, "params": point, "label": label, "world": world}
 
     def load(self, job: Job) -> System:
+        """Load the model with the job's parameter values and world ("real", "ideal" or None).
+
+        Raises ModelError if this process has other versions of the model's libraries than the
+        driver.
+        """
         point, world = job.payload
         require_libraries(self.libraries)
         return self.target.load(params=as_params(point), world=world).select(self.properties)
@@ -57,16 +63,23 @@ def plan_network(
     worlds: Sequence[str] = (),
     properties: Sequence[str] = (),
 ) -> Plan:
-    """Return the plan for a snapshot of the model. Raises UsageError and ModelError."""
+    """Return the plan for a snapshot of the model. Raises UsageError and ModelError.
+
+    Each of `points` maps the parameter names to one combination of values. The plan has a job for
+    each point in each of `worlds` ("real" or "ideal"; empty: the model's own). `properties` names
+    those to check; empty means all.
+    """
     limits.validate()
     shipped = ship(target, points)
     system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
     builder = system.builder()
     if system.selected:
         builder.with_model(lambda _: None)  # reports a misspelt property before any work
+    # Only a network with class nodes (blueprints) records the libraries that it uses.
     elif isinstance(system, NetworkSystem) and system.network.blueprints():
         with suppress(ModelError):  # the job of this point reports it
             builder.with_model(lambda _: None)  # finds the libraries
+    # The inputs that the results depend on. `--resume` compares them with the stored ones.
     asked = {
         "network": system.name,
         SOURCES: system.sources(),
@@ -93,7 +106,10 @@ def plan_network(
 
 
 def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:
-    """Load the first, middle or last point. If all three fail, the model itself is at fault."""
+    """Load the first, middle or last point. If all three fail, the model itself is at fault.
+
+    A point is one combination of parameter values. The first of the three that loads is returned.
+    """
     errors = []
     for index in sorted({0, len(points) // 2, len(points) - 1}):
         try:
@@ -104,7 +120,11 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
 
 
 def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None]) -> Iterator[Job]:
-    """Yield one job for each distinct pair of point and world. `digest` covers all else."""
+    """Yield one job for each distinct pair of point and world. `digest` covers all else.
+
+    A point is one combination of parameter values. A world of None is the model's own. `digest` is
+    a hash of the model and the sweep's options, and is part of each job's key.
+    """
     keys: set[str] = set()
     for point in points:
         for world in worlds or [None]:

@@ -77,6 +77,11 @@ class JobChecker(ABC):
         return result_columns(result)
 
     def __call__(self, job: Job) -> Row:
+        """Run the job and return its row.
+
+        A failure becomes an error row, unless it is a fault of the machine, which is raised so that
+        Spark retries the task. "tabled" is the name of the default exhaustive engine.
+        """
         engine = "tabled" if job.seed is None else self.limits.strategy
         row = DEFAULTS | {"engine": engine, "version": __version__} | self.identify(job)
         try:
@@ -130,6 +135,7 @@ def result_columns(result: Result) -> Row:
         row["outcome"] = "not-applicable"
     if result.disagreements:
         row |= error_columns("; ".join(result.disagreements), result.exit_code)
+    # An exhaustive check and a random search have different counts.
     if stats.sampling is None:
         row |= {key: record[key] for key in ("transitions", "quiescent", "reductions", "bounded")}
     else:
@@ -156,6 +162,7 @@ def violation_entry(system: System, name: str, prop: PropertyResult) -> Row:
         "shortest": prop.shortest,
         "conjunct": violation.conjunct,
         "values": dict(violation.values),
+        # Equal for the violations of the same part (conjunct) of one property of one model.
         "cause": signature(system.name, name, violation.conjunct),
         "cause_lines": [],
         "trace": prop.trace.dumps(),

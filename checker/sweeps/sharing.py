@@ -46,7 +46,10 @@ def file_identity(path: str) -> tuple[int, ...] | None:
 
 
 def is_seen_by_executors(session: SparkSession, slots: int, mark: FolderMark) -> bool:
-    """Look for the file in one task for each slot. Executors that join later are not covered."""
+    """Return whether the executors see the same file as the driver, which `mark` identifies.
+
+    It runs `slots` tasks, as many as fit at once. Executors that join later are not covered.
+    """
     versions = dict(package_versions())
 
     def probe(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:

@@ -48,7 +48,11 @@ def run_on_spark(
     execute: JobFunction,
     on_progress: Callable[[str], None],
 ) -> None:
-    """Add the rows of `jobs` to the store, each task's rows as soon as the task ends."""
+    """Add the rows of `jobs` to the store, each task's rows as soon as the task ends.
+
+    `execute` computes a job's row. The jobs are submitted in batches, called waves, to limit the
+    driver's memory.
+    """
     done = 0
 
     def show(tasks: object) -> None:
@@ -67,7 +71,11 @@ def run_wave(
     execute: JobFunction,
     on_progress: Callable[[object], None],
 ) -> None:
-    """Let the executors write the rows, or fetch them if only this machine has the folder."""
+    """Let the executors write the rows, or fetch them if only this machine has the folder.
+
+    A wave is one batch of `jobs`, and `execute` computes the row of each. `store.slots` tasks can
+    run at once. A `FolderMark` makes a task fail if its executor does not see the driver's folder.
+    """
     slots = store.slots
     compute = partial(result_frame, session, execute, store.schema)
 
@@ -140,7 +148,11 @@ def result_frame(
     chunks: Chunks,
     mark: FolderMark | None = None,
 ) -> DataFrame:
-    """Return the lazy DataFrame of the jobs' rows. A task fails unless it can see `mark`."""
+    """Return the lazy DataFrame of the jobs' rows. A task fails unless it can see `mark`.
+
+    Each of `chunks` is the jobs of one task, and `execute` computes a job's row. `mark` identifies
+    a file in the driver's output folder; None skips that test.
+    """
     versions = dict(package_versions())
 
     def run_chunk(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:

@@ -86,6 +86,11 @@ class Store(ABC):
 
 
 def make_manifest(kind: str, asked: Mapping[str, Any], questions: int) -> dict[str, Any]:
+    """Return the contents of `sweep.json`.
+
+    `kind` is the type of work, `asked` holds the inputs that the rows depend on, and `questions` is
+    the number of configurations.
+    """
     inputs = {"version": version(), **asked}
     return {"format": formats.SWEEP, "kind": kind, "asked": inputs, "questions": questions}
 

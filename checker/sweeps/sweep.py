@@ -39,7 +39,11 @@ class Plan:
         store.prepare(self.kind, self.asked, len(self.jobs), resume)
 
     def searches(self, job: Job) -> Iterator[Job]:
-        """Yield the random searches that follow an incomplete exploration."""
+        """Yield the random searches that follow an incomplete exploration.
+
+        `job` is that exploration. There is one search for each distinct seed. Its `cost` is an
+        estimate in seconds, with 0.01 as the fixed part.
+        """
         limits = self.limits
         cost = 0.01 + limits.examples * limits.max_steps * SECONDS_PER_STEP
         for seed in dict.fromkeys(limits.seeds):
@@ -74,7 +78,11 @@ def run_phases(plan: Plan, store: Store, on_progress: ProgressCallback) -> None:
 
 
 def explorations(plan: Plan, store: Store) -> Iterator[Job]:
-    """Yield the plan's jobs, renumbered where a run with other parameters has taken a number."""
+    """Yield the plan's exhaustive checks, each with the number of its configuration.
+
+    A job that has a row in `store` keeps that row's number. The others get the lowest unused
+    numbers, since an earlier run with other parameters may have taken their own.
+    """
     numbers = {row["job"]: row["number"] for row in store.rows(["job", "number"])}
     taken = set(numbers.values())
     unused = (number for number in count() if number not in taken)
@@ -102,6 +110,9 @@ def json_results(store: Store, jobs: JobList | None = None) -> Iterator[Row]:
     """Yield the JSON result of each of `jobs` (default: all) in order, with its "searches".
 
     The results are sorted through a temporary file, so that only their offsets are in memory.
+
+    A configuration has one exhaustive check (its exploration), whose row has no seed, and a random
+    search for each seed. All of them have the same "number". The exit code is the worst of them.
     """
     columns = [
         "job",
@@ -165,6 +176,10 @@ class Outcomes:
 
 
 def count_outcomes(store: Store) -> Outcomes:
+    """Count the stored jobs by outcome, and collect their errors and worst exit code.
+
+    A row without a seed is an exhaustive check, and one with a seed is a random search.
+    """
     counts = Outcomes()
     for row in store.rows(["outcome", "exit_code", "seed", "error", "place", "job"]):
         phase = counts.explored if row["seed"] is None else counts.searched

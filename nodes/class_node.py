@@ -141,7 +141,11 @@ class Blueprint:
 
 
 class Effects(ABC):
-    """What one call of a handler does, apart from changing its node."""
+    """What one call of a handler does, apart from changing its node.
+
+    `name` is the node's, and `event` is the handler's. `sends` collects (to, message) pairs and
+    requests such as `ResetTimer`. `refusal` is the first misuse that was reported.
+    """
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
 
@@ -186,7 +190,11 @@ CURRENT: ContextVar[Effects | None] = ContextVar("effects", default=None)
 
 
 def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
-    """Return the effects of the running handler. Raises ModelError anywhere else."""
+    """Return the effects of the running handler. Raises ModelError anywhere else.
+
+    `method` is the `Node` method that asks, for the error message. Constructors, `timers` and
+    `actions` may not have effects, unless their event is in `also_allowed`.
+    """
     effects = CURRENT.get()
     if effects is None:
         raise ModelError(NOT_IN_HANDLER.format(method))
@@ -202,6 +210,7 @@ def allocate(kind: type[T]) -> T:
 
 def has_handler(kind: type[Node], event: str) -> bool:
     """Return whether the class reacts to an event. Every class node can restart."""
+    # Timers matter only to a class with `timeout`, and `act` only to one with `actions`.
     method = {"timers": "timeout", "act": "actions"}.get(event, event)
     return event == "restart" or callable(getattr(kind, method, None))
 
@@ -247,12 +256,16 @@ def initialize(
 def run_handler(
     effects: Effects, node: Node, event: str, arguments: Iterable[Any], connection: int = 0
 ) -> bool:
-    """Call a handler, and return False if it defers the event. Its exceptions propagate."""
+    """Call a handler, and return False if it defers the event. Its exceptions propagate.
+
+    `effects` records its sends and timers. `connection` is passed only to a handler that has a
+    keyword-only parameter of that name.
+    """
     arguments = tuple(arguments)
     call = HandlerCall(effects.name, event, arguments, connection)
     handler = call.bind(getattr(type(node), event))
     if event == "timeout":
-        effects.timers.pop(arguments[0], None)
+        effects.timers.pop(arguments[0], None)  # a timer fires once
     effects.running = tuple(effects.timers)
     result = with_effects(effects, event, lambda: handler(node, *arguments))
     if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):

@@ -46,12 +46,15 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     """Return a handler's outcomes under every order of the sets in its node and arguments.
 
     Raises HandlerError if it raises, and ModelError if it is not a pure function.
+
+    An outcome is (next node, sends). `where` has the event and its arguments. `order` says which
+    orders of sends the network can tell apart.
     """
     arguments = where.arguments
     handler = where.bind(getattr(node, where.event))
     guard = MutationGuard(node, arguments)
-    has_sets = SET in guard.encoding
-    known_objects = len(referents)
+    has_sets = SET in guard.encoding  # the marker of a set, in the encoded node and arguments
+    known_objects = len(referents)  # the objects seen so far that compare by address
     try:
         outcomes = call_handler(where, handler, arguments, node)
     except HandlerError:
@@ -82,6 +85,7 @@ def has_new_objects(outcomes: list[Outcome], known: int) -> bool:
 
 
 def outcome_key(outcome: Outcome) -> str:
+    """Return a text that two (next node, sends) pairs share only if they are the same."""
     return node_identity(outcome[0]) + identity(outcome[1])
 
 
@@ -89,6 +93,7 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
     """Raise ModelError unless two calls of the same handler had the same outcomes."""
     if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
         return
+    # Outcomes that print alike, or with an address, point to an object made during the call.
     if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
         raise ModelError(
             f"{where} returns a different object on each call, in {format_outcomes(first)};"
@@ -115,6 +120,10 @@ def outcomes_in_any_order(
 
     Outcomes that differ only in an unobservable order of their sends count as one. The strict
     comparison also tells apart the orders of sends to different receivers; see `SendOrder`.
+
+    `where` is the handler call, and an outcome is (next node, sends). If no order has to be chosen,
+    `should_compare` asks to compare the repeated call with `native`, as a test of determinism.
+    Raises ModelError if the order matters but cannot be turned into alternatives.
     """
 
     def keyed(outcomes: list[Outcome], is_strict: bool) -> dict[str, Outcome]:
@@ -127,6 +136,7 @@ def outcomes_in_any_order(
         return len({frozenset(keyed(outcomes, is_strict)) for outcomes in results}) == 1
 
     def is_broadcast(results: list[list[Outcome]]) -> bool:
+        """Return whether the set order changes the order of the sends, but nothing observable."""
         are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
         return are_reordered and agree(results, where.event in MAY_BRANCH)
 
@@ -177,6 +187,7 @@ def handler_error(
 ) -> BaseException:
     """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
     name = str(where).partition("(")[0].rpartition(".")[2]
+    # A `returned` handler that sends the message again is called again, without end.
     is_bounce_loop = isinstance(error, RecursionError) and name == "returned"
     if (
         isinstance(error, RoamcheckError | MemoryError | HandlerError | RebuildModel)

@@ -133,6 +133,9 @@ class NodeState:
         An empty result means LATER. `me` is the node's name, and `known` lists its potential
         neighbours. Raises ModelError for an invalid return value, and HandlerError if the handler
         raises.
+
+        `order` says which orders of sends the network can tell apart. `connection` is passed to a
+        handler that asks for it. Sends to unlinked peers are passed to `returned` within this call.
         """
         where = HandlerCall(me, event, arguments, connection)
         before = self.node
@@ -169,7 +172,11 @@ class NodeState:
     def with_returns(
         self, where: HandlerCall, sends: Sends, known: Collection[str] | None, order: SendOrder
     ) -> list[tuple[NodeState, tuple[Any, ...]]]:
-        """Pass the sends to unlinked peers to `returned`, and return each (state, other sends)."""
+        """Pass the sends to unlinked peers to `returned`, and return each (state, other sends).
+
+        `where` is the call that made the sends. A `returned` handler may change the node and send
+        more. `known` lists the potential neighbours; a send to any other node raises ModelError.
+        """
         me = where.name
         branches: list[tuple[NodeState, tuple[Any, ...]]] = [(self, ())]
         for send in sends:

@@ -37,7 +37,11 @@ LATER: Any = Later()
 
 @dataclass(slots=True)
 class HandlerCall:
-    """Names a call in messages. The text is built only when it is needed."""
+    """Names a call in messages. The text is built only when it is needed.
+
+    `name` is the node's, and `event` is the handler's. `connection` is the value for a handler's
+    optional parameter of that name.
+    """
 
     name: str
     event: str
@@ -50,6 +54,8 @@ class HandlerCall:
             getattr(handler, "__func__", handler)
         ):
             return handler
+        # The first argument is the sender. A message from Tell or from the node itself uses no
+        # link.
         is_local = self.event == "receive" and self.arguments[0] in (None, self.name)
         return partial(handler, connection=None if is_local else self.connection)
 

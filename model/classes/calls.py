@@ -46,7 +46,11 @@ MAX_RUNS = 5_000  # of one handler on one input
 
 
 class NodeDefinition(NamedTuple):
-    """Everything needed to build a node and to run its handlers."""
+    """Everything needed to build a node and to run its handlers.
+
+    `stubs` replaces functions while a handler runs, `packer` copies messages, and `guards` detect
+    impure handlers.
+    """
 
     name: str
     kind: type[Node]
@@ -54,7 +58,7 @@ class NodeDefinition(NamedTuple):
     stubs: Stubs
     packer: Packer
     guards: Guards
-    observes_send_order: bool
+    observes_send_order: bool  # whether the order of sends to different nodes can matter
 
     @property
     def references(self) -> References:
@@ -77,7 +81,12 @@ class NodeFailure(HandlerError):
 
 
 class ScriptedCall(Effects):
-    """One run of a handler."""
+    """One run of a handler on the live object `node`, with its choices fixed by `script`.
+
+    The script has the index of the option to take at each choice; later choices take option 0. A
+    choice is a call of `choose`, or the next member in an iteration over a set. `timers` are the
+    node's running timers, as (name, seconds) pairs.
+    """
 
     def __init__(
         self, definition: NodeDefinition, node: Node, timers: Timers, script: Script
@@ -92,6 +101,7 @@ class ScriptedCall(Effects):
         self.set_orders = SetOrders(self, self.pick_order, definition.guards.paused)
 
     def pack(self, message: Any) -> Any:
+        """Return an immutable copy of a message or action. The guards do not watch the copying."""
         if is_atomic(message):
             return message
         noun = "action" if self.event == "actions" else "message"
@@ -125,7 +135,12 @@ class ScriptedCall(Effects):
         return repr(value) if is_atomic(value) else str(self.definition.guards.paused(key))
 
     def run(self, call: HandlerCall, is_guarded: bool = False) -> Any:
-        """Return the result of `run_handler` or `run_query`. Raises NodeFailure, ModelError."""
+        """Run the constructor, handler or query (`timers` or `actions`) that `call` names.
+
+        Returns a query's items, or else whether the event was handled rather than deferred. With
+        `is_guarded`, calls of clocks, randomness and I/O are refused. Raises NodeFailure for an
+        exception in the user's code, and ModelError for misuse.
+        """
         definition = self.definition
         try:
             is_new = call.event in CONSTRUCTION
@@ -154,7 +169,11 @@ class ScriptedCall(Effects):
         return True if is_new else result  # a constructor cannot defer
 
     def require_unshared(self, replaced: dict[str, Any]) -> None:
-        """Refuse a restart after which the node still refers to a replaced initial value."""
+        """Refuse a restart after which the node still refers to a replaced initial value.
+
+        `replaced` has, by attribute name, the values that `__init__` gave to the durable attributes
+        before those from before the crash were put back. An alias of such a value would be stale.
+        """
         current = attributes(self.node)
         for name, value in replaced.items():
             if value is not current[name] and is_mutable(value) and refers_to(self.node, value):
@@ -190,7 +209,13 @@ def refers_to(node: Node, target: object) -> bool:
 
 
 def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T]]) -> Sequence[T]:
-    """Return the result of `run` (None: LATER) for each sequence of choices. Raises ModelError."""
+    """Run a handler once for each sequence of its choices, and return all the results.
+
+    `run(script)` takes the option to pick at each of the first choices. It returns the finished
+    run, which knows the options it passed over, and a result, which is None if the handler deferred
+    (returned LATER). Raises ModelError if there are too many runs, or if the order of a set decides
+    whether the handler must defer.
+    """
     scripts: list[Script] = [()]
     results = []
     runs = []

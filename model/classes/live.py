@@ -57,7 +57,11 @@ class RewindPoint(NamedTuple):
 
 
 class LiveCall(Effects):
-    """The effects of one call on a live object."""
+    """The sends and timers of one handler call on a live object.
+
+    `chooser` resolves each nondeterministic choice by returning the index of an option. `script`
+    records those indices, so that the call can be repeated.
+    """
 
     def __init__(self, live: LiveNode, chooser: Chooser) -> None:
         super().__init__(live.definition.name, live.timers)
@@ -82,13 +86,18 @@ class LiveCall(Effects):
 
 
 class LiveNode:
-    """Builds a node and calls its handlers. Their exceptions propagate."""
+    """Builds a node and calls its handlers. Their exceptions propagate.
+
+    With `uses_stubs`, the class's `stubs` replace the functions that they name during each call.
+    `history` has the inputs so far, from which the node can be rebuilt. It becomes None after
+    MAX_RECORDED_INPUTS of them.
+    """
 
     def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
         self.definition = definition
         self.stubs = definition.stubs if uses_stubs else nullcontext()
         self.node = allocate(definition.kind)
-        self.timers: dict[str, Any] = {}
+        self.timers: dict[str, Any] = {}  # the running timers' seconds, by name
         self.history: InputLog | None = None
         self.handle(HandlerCall(definition.name, "__init__"))
 
@@ -152,6 +161,7 @@ class LiveNode:
         savepoint.roll_back()
         if self.form() == form:
             return
+        # Some change could not be undone in place, so build a new object from the recorded inputs.
         if self.history is not None:
             with suppress(Exception):  # a handler that reads a clock may now take another path
                 self.rerun(self.history)

@@ -67,7 +67,11 @@ class Findings:
 
 
 class ClassNodes:
-    """The class nodes of one network, with the reactions computed so far. Raises ModelError."""
+    """The class nodes of one network, with their memoized handler results. Raises ModelError.
+
+    This outlives the rebuilds of a model. With `merges_dicts`, node states that differ only in the
+    order of their dicts may count as one.
+    """
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         validate_keywords(network)
@@ -119,7 +123,13 @@ class ClassNodes:
 
 
 class Lowering:
-    """One build of a network with snapshots for its class nodes and packets for its messages."""
+    """One build of a network with snapshots for its class nodes and packets for its messages.
+
+    A snapshot is an immutable value that stands for a node object, and a packet is one for a
+    mutable message. `network` is the converted network. `branch_limits` has a key for each
+    optimistic assumption that an earlier build found false. `excluded` has the places of handler
+    exceptions that were already reported.
+    """
 
     def __init__(
         self, nodes: ClassNodes, branch_limits: Container[str], excluded: Collection[str]
@@ -151,6 +161,7 @@ class Lowering:
         """Verify, before another process takes over this one's results, and return the warnings."""
         self.verify()
         table = self.nodes.table
+        # The warnings are recomputed when new code has run, or a large set was first sampled.
         progress = len(self.nodes.guards.executed), table.sampled_call is None
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
@@ -175,6 +186,7 @@ class Lowering:
                 f"{name}.__init__ depends on the order of a set, and only one order was tried;"
                 " iterate over sorted(...)"
             )
+        # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
         rerun = {
             state.definition.name
             for state in table.states.values()
@@ -198,7 +210,7 @@ class Lowering:
 
 
 def pack_moves(entry: Any, views: Views) -> Any:
-    """Return a move, or nested lists of moves, with the messages of `Tell` packed."""
+    """Return a move, or nested lists of moves, with each `Tell` message made immutable."""
     if isinstance(entry, list | tuple):
         return [pack_moves(part, views) for part in entry]
     return Tell(entry.to, views.pack(entry.message)) if isinstance(entry, Tell) else entry
@@ -213,7 +225,11 @@ def guard_roots(network: Network) -> Iterator[object]:
 
 
 def repeat_policy(network: Network) -> Callable[[], bool]:
-    """Return whether to run the next handler twice: always, unless all code is deterministic."""
+    """Return a function that says whether to run the next handler twice, to test its determinism.
+
+    The first REPEATED_CALLS always run twice. So do all of them if the network declares `harmless`
+    state, which may change. Otherwise a scan of the reachable code decides.
+    """
     scan = cache(lambda: ReachableState([*node_inputs(network)]))  # a short search never needs it
     calls = count()
     return lambda: next(calls) < REPEATED_CALLS or bool(network.harmless) or scan().should_repeat()
@@ -236,7 +252,11 @@ def may_restart(network: Network) -> bool:
 
 
 def observes_send_order(network: Network) -> bool:
-    """Return whether anything can see the order of one handler's sends to different nodes."""
+    """Return whether anything can see the order of one handler's sends to different nodes.
+
+    A `sent` or `returned` handler can, since it is called for one send after another. So can a
+    network with `at_once` deliveries, which happen within the sender's step.
+    """
     kinds = {
         node.kind if isinstance(node, Blueprint) else type(node)
         for nodes in network.initial_nodes()

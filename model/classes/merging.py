@@ -28,7 +28,13 @@ MAX_TEXT_LENGTH = 400
 
 
 class MergedSnapshot(Snapshot):
-    """The engine's value for a class node."""
+    """The immutable value that stands for a class node in a global state.
+
+    Its `variants` are the exact node states that it covers. If `is_merged`, these may be several
+    that differ only in dict order, and `merger` checks that they all behave alike. `reactions`
+    memoizes the results of handler calls. `watchers` evaluate properties again when a variant is
+    added.
+    """
 
     def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
         self.merger = merger
@@ -52,6 +58,12 @@ class MergedSnapshot(Snapshot):
         return unpack(self.variants[0].definition.arguments)
 
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
+        """Return each (next snapshot, sends) of a handler call. Raises HandlerError, ModelError.
+
+        A node that has failed ignores all events. An exception at a place that was already reported
+        leads to that failed state. A new exception is raised, unless the call has other results:
+        then it becomes an outcome whose only send is `Raised`. In `start` it is always raised.
+        """
         if self.has_failed:
             return [(self, ())]
         results = self.merger.react(self, call)
@@ -101,7 +113,12 @@ class MergedSnapshot(Snapshot):
 
 
 class Merger:
-    """The snapshots of one build of a model. `excluded` holds the places of pruned failures."""
+    """Groups node states that differ only in dict order, and checks that they behave alike.
+
+    Each group is a *snapshot*, and its states are its *variants*. `table` runs the handlers.
+    `branch_limits` has a key for each class whose dict order an earlier build found to matter.
+    `excluded` has the places of handler exceptions that were already reported.
+    """
 
     def __init__(
         self, table: LocalStateTable, branch_limits: Container[str], excluded: Container[str]
@@ -152,7 +169,11 @@ class Merger:
             del self.obligations[last]
 
     def results(self, state: LocalState, call: HandlerCall) -> dict[str, Any]:
-        """Return one variant's distinct results, in an order that all variants share."""
+        """Return one variant's distinct results, in an order that all variants share.
+
+        Each is under a key by which variants are compared. A result is a (snapshot, sends) pair, a
+        failure, or an item that `timers` or `actions` lists. May request a rebuild without merging.
+        """
         try:
             results = self.table.react(state, call)
         except NodeFailure as failure:
@@ -172,7 +193,12 @@ class Merger:
         return {identity(outcome): outcome for outcome in outcomes} | dict(sorted(failures.items()))
 
     def hides_step(self, state: LocalState, call: HandlerCall, result: Transition) -> bool:
-        """Return whether a fair step may change only the order, and so pass for quiescence."""
+        """Return whether a fair step may change only the order, and so pass for quiescence.
+
+        If the state changes but its snapshot does not, the step would look like one that does
+        nothing. That matters for a timeout, and for a handler that sends to its own node or whose
+        sends other handlers may observe.
+        """
         if result.state is state or self.by_state[result.state] is not self.by_state[state]:
             return False
         if call.event == "timeout" or state.definition.observes_send_order:
@@ -180,11 +206,18 @@ class Merger:
         return any(type(send) is tuple and send[0] == call.name for send in result.sends)
 
     def compare(self, state: LocalState, call: HandlerCall, expected: dict[str, Any]) -> None:
-        """Request a rebuild without merging if a variant reacts unlike the snapshot's first."""
+        """Request a rebuild without merging if a variant reacts unlike the snapshot's first.
+
+        `expected` has the results of `call` in that first variant, keyed as by `results`.
+        """
         if self.results(state, call).keys() != expected.keys():
             keep_order(state.definition.kind)
 
 
 def keep_order(kind: type) -> NoReturn:
-    """Request a model in which the states of this class are not merged."""
+    """Request a model in which the states of this class are not merged.
+
+    States are merged if they differ only in dict order. The exception makes the checker record the
+    key among its branch limits, rebuild the model and search again.
+    """
     raise BranchLimitExceeded(1, KEEPS_ORDER + kind.__name__)

@@ -41,7 +41,10 @@ class Packer:
         self.by_form: dict[Form, Any] = {}
 
     def pack(self, message: Any, noun: str = "message") -> Any:
-        """Return an immutable message by value, and any other as a Packet. Raises ModelError."""
+        """Return an immutable message by value, and any other as a Packet. Raises ModelError.
+
+        A Packet holds a frozen copy. `noun` names the value in error messages.
+        """
         if is_atomic(message) or isinstance(message, Packet):
             return message
         try:
@@ -61,7 +64,11 @@ class Packer:
         return self.by_form[frozen.form]
 
     def for_handler(self, message: Any, sets: Mapping[type, type] = CHOICE_SETS) -> Any:
-        """Return a fresh copy of a packed message, in which set order is a choice by default."""
+        """Return a fresh copy of a packed message, in which set order is a choice by default.
+
+        `sets` maps `set` and `frozenset` to the classes to create in their place. The default ones
+        let the checker choose the iteration order; `{}` gives ordinary sets.
+        """
         if is_atomic(message):
             return message
         try:
@@ -89,6 +96,7 @@ def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     if id(value) in constants:
         return False
     if isinstance(value, tuple | frozenset):
+        # A subclass with a __dict__ can change.
         return not kind.__dictoffset__ and all(is_immutable(part, constants) for part in value)
     params = vars(kind).get("__dataclass_params__")
     is_record = params is not None and params.frozen and params.eq

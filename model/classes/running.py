@@ -80,7 +80,10 @@ class UnbuiltNode(LiveSnapshot):
 
 
 class RunningNode(LiveNode):
-    """A live node, with what its successive states share."""
+    """A live node, with what its successive states share.
+
+    `rng` resolves the handlers' choices. `last_call` is named in the error if it cannot be undone.
+    """
 
     def __init__(self, definition: NodeDefinition, uses_stubs: bool, rng: RandomSource) -> None:
         super().__init__(definition, uses_stubs)
@@ -118,7 +121,12 @@ class RunningState(UnbuiltNode):
         return self.texts
 
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
-        """Return one random outcome. LATER and an idle timer stand only if all choices agree."""
+        """Run a handler with random choices, and return its one outcome, or [] if it defers.
+
+        Two results make no progress: deferring (LATER), and an *idle* timeout, which leaves the
+        node as it is and at most resets its own timer. After either, other choices are tried, up to
+        MAX_RUNS times. `untried` has the sequences of option indices that remain.
+        """
         untried: list[Script] = [()]
         for _ in range(MAX_RUNS):
             outcome = self.attempt(call, untried)
@@ -134,7 +142,12 @@ class RunningState(UnbuiltNode):
         return [] if outcome is None else [outcome]
 
     def attempt(self, call: HandlerCall, untried: list[Script]) -> Outcome | None:
-        """Follow one untried script, then choose at random and add the alternatives."""
+        """Run a handler once from this state. Return (next state, sends), or None if it defers.
+
+        A script is a sequence of option indices for the handler's choices. One is removed from
+        `untried` at random and followed. Later choices are random, and a script for each option
+        that they pass over is added to `untried`.
+        """
         live = self.live
         taken: list[int] = []
         script = untried.pop(live.rng.randrange(len(untried)))

@@ -23,7 +23,10 @@ SHARED = (type, ModuleType, Enum, Logger)  # never part of a node's state
 
 
 class Savepoint:
-    """The contents of every mutable object that is reachable from `root`."""
+    """The contents of every mutable object that is reachable from `root`.
+
+    `undo` has the functions that put those contents back in place.
+    """
 
     def __init__(self, root: object) -> None:
         self.undo: list[Callable[[], object]] = []

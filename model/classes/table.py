@@ -45,7 +45,13 @@ class Derivation(NamedTuple):
 
 
 class LocalState:
-    """A node's attributes and running timers, including the order of its dicts."""
+    """A node's attributes and running timers, including the order of its dicts.
+
+    `form` is the frozen copy of the attributes. If `is_thawable`, a live node can be rebuilt from
+    it. Otherwise `derivation`, one call that led to this state, is run again. `has_order` says
+    whether another state may differ from this one only in order. `reactions` memoizes the results
+    of handler calls.
+    """
 
     def __init__(
         self,
@@ -71,7 +77,11 @@ class LocalState:
         return digest((self.form, self.context))
 
     def restore(self, chooses_set_order: bool = False) -> Node:
-        """Return a live node: thawed if possible, otherwise by running its inputs again."""
+        """Return a live node: thawed if possible, otherwise by running its inputs again.
+
+        With `chooses_set_order`, the sets of a thawed node let the checker choose their iteration
+        order.
+        """
         history: list[Derivation] = []
         state: LocalState | None = self
         while state is not None:
@@ -117,10 +127,12 @@ class Transition(NamedTuple):
 
 
 class LocalStateTable:
-    """Interns local states and computes their reactions.
+    """Keeps one object for each distinct state of a node, and memoizes its handlers' results.
 
     With `may_restart`, the constructor's arguments are part of a state. With `may_merge`, each
-    state gets an `unordered_digest`. `should_repeat` decides whether a call runs a second time.
+    state gets a digest that ignores dict order. `should_repeat` decides whether a call runs a
+    second time, to test its determinism. A *script* fixes a handler's nondeterministic choices, as
+    one option index each.
     """
 
     def __init__(
@@ -130,7 +142,7 @@ class LocalStateTable:
         self.may_restart = may_restart
         self.may_merge = may_merge
         self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
-        self.runs = 0
+        self.runs = 0  # of handlers; paces the garbage collections
         self.ordered_constructors: set[str] = set()  # classes whose __init__ depends on set order
         self.sampled_call: HandlerCall | None = None  # one that iterated over a large set
 
@@ -162,7 +174,11 @@ class LocalStateTable:
         return state.reactions[key]
 
     def query(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
-        """Call `timers` or `actions` under every set order. Raises NodeFailure, ModelError."""
+        """Call `timers` or `actions` under every set order. Raises NodeFailure, ModelError.
+
+        Returns the (name, seconds) pairs, which must be the same in every order, or the actions
+        that any order lists.
+        """
         definition = state.definition
         if not callable(getattr(definition.kind, call.event, None)):
             return state.timers if call.event == "timers" else ()
@@ -190,13 +206,18 @@ class LocalStateTable:
         call: HandlerCall,
         script: Script,
     ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
-        """Run a handler under the guards, then again. Raises ModelError if the runs differ."""
+        """Run a handler under the guards, then again. Raises ModelError if the runs differ.
+
+        `state` is None for `__init__`. The second run happens only if `should_repeat` says so.
+        Returns the first run and its result, which is None if the handler deferred.
+        """
         derivation = Derivation(state, call, script)
         first, result = self.run(definition, derivation, is_guarded=True)
         self.after_run(first, call)
         if not self.should_repeat():
             return first, result
         second, repeated = self.run(definition, derivation, is_guarded=False)
+        # `widths` has the number of options at each choice of a run.
         if first.widths != second.widths or result_key(result) != result_key(repeated):
             definition.guards.verify()  # a changed global is the better explanation
             change = isinstance(result, Transition) and result.state.describe_change(second.node)
@@ -237,7 +258,11 @@ class LocalStateTable:
         timers: Timers,
         derivation: Derivation | None,
     ) -> LocalState:
-        """Return the state that a live node is in. Raises ModelError if it cannot be frozen."""
+        """Return the state that a live node is in. Raises ModelError if it cannot be frozen.
+
+        `derivation` is the call that led there, which a new state keeps so that it can be
+        reproduced.
+        """
         frozen = freeze_node(definition, node, derivation and derivation.call)
         # A restart runs __init__ again, so its arguments then affect the node's future.
         origin = canonical(definition.arguments) if self.may_restart else ""
@@ -256,7 +281,10 @@ class LocalStateTable:
 def freeze_node(
     definition: NodeDefinition, node: Any, call: object = None, unordered: bool = False
 ) -> Frozen:
-    """Freeze a node. Raises ModelError, with the attribute path, for unsupported state."""
+    """Freeze a node. Raises ModelError, with the attribute path, for unsupported state.
+
+    `call` is the handler to name in that error. With `unordered`, dict order is left out.
+    """
     ignore = definition.kind.ignore
     try:
         return freeze(node, definition.references, unordered=unordered, ignore=ignore)
@@ -286,7 +314,10 @@ def call_key(call: HandlerCall) -> str:
 
 
 def result_key(result: Transition | NodeFailure | None) -> object:
-    """Return what two runs must share to count as having the same result."""
+    """Return what two runs of a handler must share to count as having the same result.
+
+    That is the next state and the sends, or the place of an exception, or None if it deferred.
+    """
     if isinstance(result, Transition):
         return result.state, identity(result.sends)
     return result and result.place

@@ -34,7 +34,13 @@ class Projection(NamedTuple):
 
 
 class Views(ObjectLayer):
-    """Provides the copies. With `shares_copies`, calls reuse them until one changes a copy."""
+    """Gives property functions live copies of class nodes, in place of the stored states.
+
+    With `shares_copies`, one copy of each state is kept in `copies` and reused. If a property
+    changes such a copy, the model is rebuilt without sharing. `verified` has, for each property,
+    the states whose copies it has been seen to leave unchanged. A *variant* is one of the states,
+    equal except for dict order, that a merged snapshot stands for.
+    """
 
     def __init__(self, packer: Packer, shares_copies: bool) -> None:
         self.packer = packer
@@ -42,7 +48,7 @@ class Views(ObjectLayer):
         self.lent: set[LocalState] = set()  # the copies that the current call has received
         self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
         self.copies: dict[LocalState, Any] = {}
-        self.keys: dict[Any, int] = {}  # by frozen form
+        self.keys: dict[Any, int] = {}  # a short key for each projection, by its frozen form
         # No property sees these copies, so they need no verification.
         self.private_copy = lru_cache(MAX_RESTORED)(LocalState.restore)
         self.projection = cache(self.project)
@@ -51,6 +57,7 @@ class Views(ObjectLayer):
         return self.packer.pack(message)
 
     def view(self, node: Any) -> Any:
+        """Return the object that `net.nodes` shows for a node. May request a rebuild."""
         if not isinstance(node, MergedSnapshot):
             return node
         if node.is_merged:  # the caller may read anything, including the order
@@ -58,6 +65,7 @@ class Views(ObjectLayer):
         return self.copy(node.variants[0])
 
     def projected_key(self, node: Any, fields: Fields) -> Hashable:
+        """Return a key that snapshots share only if they agree in `fields` (None: in all)."""
         key, has_order = self.projection(node.variants[0], fields)
         # Where variants may differ, the property must see this very snapshot, to watch it.
         return node.digest if has_order and node.is_merged else key
@@ -114,7 +122,14 @@ class Views(ObjectLayer):
 
 
 class ObjectProperty:
-    """A property function that accepts snapshots."""
+    """A property function that accepts snapshots, the stored values of class nodes.
+
+    `call` evaluates `function` on live nodes, given by parameter name. A snapshot may stand for
+    several *variants*: states that differ only in dict order. `fields(parameter, class)` gives the
+    attributes that the function may read, and a *projection* is a state restricted to them.
+    `results` memoizes by the arguments' projections. `verified` has the states whose shared copies
+    this function has left unchanged.
+    """
 
     def __init__(self, views: Views, function: Callable[..., Any], call: PropertyCall) -> None:
         self.views = views
@@ -155,7 +170,11 @@ class ObjectProperty:
     def evaluate(
         self, names: dict[str, Any], options: list[dict[Hashable, Any]], keys: tuple[Hashable, ...]
     ) -> bool | str:
-        """Return the memoized result for one choice of variants."""
+        """Return the memoized result for one choice of variants.
+
+        `names` has the parameter names as its keys. For each parameter, `options` has the candidate
+        states by projection key, and `keys` has the chosen key.
+        """
         if keys not in self.results:
             if len(self.results) >= MAX_RESULTS:
                 self.results.clear()
@@ -164,7 +183,11 @@ class ObjectProperty:
         return self.results[keys]
 
     def with_network(self, arguments: dict[str, Any]) -> bool | str:
-        """Evaluate a property that takes `net`. It cannot be repeated for later variants."""
+        """Evaluate a property that takes `net`. It cannot be repeated for later variants.
+
+        So if it could see the dict order of a merged argument, this requests a rebuild that keeps
+        that order.
+        """
         states = dict(arguments)
         for name, node in arguments.items():
             if type(node) is MergedSnapshot:

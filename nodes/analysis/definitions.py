@@ -42,28 +42,38 @@ def reachable(root: object, enters: Scope | None = None) -> list[tuple[str, Any]
 
 
 def references(item: Any, enters: Scope) -> Iterator[tuple[object, Any]]:
-    """Yield the objects that `item` refers to, with labels."""
+    """Yield (label, object) for each object that `item` refers to directly.
+
+    A label is the attribute name, key or index that leads to the object. Labels and their order are
+    the same in every process. `enters(definition)` says whether to look inside a class, function or
+    module; it keeps the walk out of unrelated libraries.
+    """
     if isinstance(item, FunctionType):
         yield from function_references(item, enters)
     elif isinstance(item, type | ModuleType):
         if enters(item):
             for name, member in sorted(vars(item).items()):
+                # Of the double-underscore names, only methods count; the rest is metadata.
                 if not name.startswith("__") or isinstance(member, FunctionType):
                     yield name, member
             yield from enumerate(item.__bases__ if isinstance(item, type) else ())
-    elif type(item) in WRAPPERS:
+    elif type(item) in WRAPPERS:  # such as a partial, a bound method or a property
         yield from ((name, getattr(item, name)) for name in WRAPPERS[type(item)])
     else:
         yield "type", type(item)
         yield from members(item)
         if enters(type(item)) or is_roamcheck(type(item)):
             yield from sorted(attributes(item).items())
-        elif callable(item):
+        elif callable(item):  # such as a function under functools.cache
             yield "wrapped", getattr(item, "__wrapped__", None)
 
 
 def members(item: Any) -> Iterator[tuple[object, Any]]:
-    """Yield a container's items. Unordered ones are skipped unless their encoding is unique."""
+    """Yield (label, part) for the items of a sequence, or the keys and values of a dict or set.
+
+    Keys are labelled and sorted by an encoding that is the same in every process. Keys that share
+    an encoding have no reproducible order, so they are skipped.
+    """
     if isinstance(item, tuple | list):
         yield from enumerate(item)
     elif isinstance(item, dict | set | frozenset):
@@ -76,7 +86,10 @@ def members(item: Any) -> Iterator[tuple[object, Any]]:
 
 
 def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple[object, Any]]:
-    """Yield a function's captured variables and defaults, and its globals if it is entered."""
+    """Yield (name or index, value) for a function's captured variables and defaults.
+
+    If `enters(function)` is true, also yield the globals that it reads.
+    """
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # an unbound variable
             yield name, cell.cell_contents
@@ -111,4 +124,5 @@ def is_user_code(definition: Any) -> bool:
     if is_standard(definition) or is_roamcheck(definition):
         return False
     file = getattr(sys.modules.get(name), "__file__", None)
+    # Without a file, it was defined interactively or dynamically.
     return file is None or name in sys.stdlib_module_names or is_user_path(file)

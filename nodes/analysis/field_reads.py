@@ -28,7 +28,10 @@ class NodeReads(NamedTuple):
 
 
 def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
-    """Return what `function` may read through these parameters, which are nodes or `net`."""
+    """Return what `function` may read through these parameters, which are nodes or `net`.
+
+    Returns None if the analysis cannot tell, so that anything may be read.
+    """
     flow = NodeFlow()
     shapes: Variables = {p: Tracked.NET if p == "net" else Tracked.NODE for p in parameters}
     try:
@@ -41,7 +44,11 @@ def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
 
 
 def fields_behind(attributes: Iterable[str], kind: Any) -> tuple[str, ...] | None:
-    """Return these attributes of class `kind`, and all that the methods among them may read."""
+    """Return these attributes of class `kind`, and all that the methods among them may read.
+
+    Returns None if that cannot be determined: the class has an attribute hook or an unknown
+    descriptor, or a method uses `self` as a whole.
+    """
     if hasattr(kind, "__getattr__") or isinstance(kind.__getattribute__, FunctionType):
         return None
     flow = NodeFlow()
@@ -71,6 +78,7 @@ def field_getter(fields: tuple[str, ...], kind: type) -> Callable[[Any], tuple[A
     """Return a function that collects what an instance stores under these names."""
     computed = [name for name in fields if is_computed(getattr_static(kind, name, None))]
     stored = [name for name in fields if name not in computed]
+    # Methods and properties are not evaluated, but an instance's `__dict__` may hide a method.
     shadowing = computed if kind.__dictoffset__ else []
     return lambda node: (
         *[getattr(node, name, ABSENT) for name in stored],

@@ -64,15 +64,20 @@ Variables = dict[str, Shape]
 
 
 class NodeFlow:
-    """Collects what functions read from the tracked nodes. Its methods raise Escapes."""
+    """Collects what functions read from the tracked nodes. Its methods raise Escapes.
+
+    The functions are interpreted abstractly. A *shape* says where in a value the nodes are; None is
+    a value without any, which is called *untracked*. `Escapes` means that a node is used in a way
+    that the analysis cannot follow.
+    """
 
     def __init__(self) -> None:
-        self.attributes: set[str] = set()
-        self.net_attributes: set[str] = set()
+        self.attributes: set[str] = set()  # read from any node
+        self.net_attributes: set[str] = set()  # read from a property's `net` argument
         self.compares_nodes = False  # with `is`
         self.may_slice = False  # an unknown index was taken to select one node
-        self.depth = 0
-        self.calls = 0
+        self.depth = 0  # of the calls being analyzed
+        self.calls = 0  # analyzed so far
 
     def follow(self, function: Any, arguments: Stack, keywords: Variables) -> None:
         """Analyze a call whose result leaves the analysis."""
@@ -93,7 +98,11 @@ class NodeFlow:
         return self.run(code, variables, vars(builtins) | function.__globals__)
 
     def run(self, code: CodeType, variables: Variables, namespace: dict[str, Any]) -> Shape:
-        """Return the shape of a code object's result. Code that sees no node is not analyzed."""
+        """Return the shape of a code object's result. Code that sees no node is not analyzed.
+
+        `variables` has the shapes of its parameters and captured variables, and `namespace` has its
+        globals.
+        """
         if not any(map(is_tracked, variables.values())):
             return None
         self.depth += 1
@@ -122,7 +131,7 @@ class NodeFlow:
         return None
 
     def operator(self, op: Instruction, operands: Stack) -> Shape:
-        """Return the shape of the result of an instruction in ONE_RESULT."""
+        """Return the shape of the result of an operator, or of a BUILD instruction."""
         match op.opname, operands:
             case "BUILD_SLICE", _:
                 require_untracked(*operands)
@@ -140,6 +149,7 @@ class NodeFlow:
                 require_untracked(key)
             case "IS_OP", [Tracked.NODE, Tracked.NODE]:
                 self.compares_nodes = True
+            # `x is None` and `not nodes` reveal nothing about the fields of a node.
             case ("IS_OP", [_, Known(None)]) | ("UNARY_NOT", [Items()]):
                 pass
             case _:
@@ -156,7 +166,7 @@ class NodeFlow:
                 return container
             case Items(item), Known(int()):
                 return item
-            case Items(Tracked.NODE), _:
+            case Items(Tracked.NODE), _:  # an unknown index: assume that it is not a slice
                 self.may_slice = True
                 return Tracked.NODE
             case Parts(parts), Known(int(position)) if 0 <= position < len(parts):
@@ -166,7 +176,13 @@ class NodeFlow:
 
 
 class CallAnalysis:
-    """The analysis of one call of a code object."""
+    """Interprets the bytecode of one call abstractly, to find what it reads from nodes.
+
+    The stack and `variables` hold *shapes*, which say where in a value the nodes are. None is a
+    value without any, which is called *untracked*. `Escapes` is raised for a use of a node that
+    cannot be followed. `flow` collects the reads, and `namespace` has the code's globals. `growth`
+    is an instruction's net effect on the height of the stack.
+    """
 
     def __init__(
         self, flow: NodeFlow, code: CodeType, variables: Variables, namespace: dict[str, Any]
@@ -177,14 +193,14 @@ class CallAnalysis:
         self.namespace = namespace
         self.bytecode: Any = Bytecode(code)
         self.ops: list[Instruction] = [*self.bytecode]
-        self.position = {op.offset: index for index, op in enumerate(self.ops)}
-        self.returned: Stack = []
-        self.yielded: Stack = []
+        self.position = {op.offset: index for index, op in enumerate(self.ops)}  # by byte offset
+        self.returned: Stack = []  # the shape at each `return`
+        self.yielded: Stack = []  # and at each `yield`
 
     def result(self) -> Shape:
         """Propagate the stacks to a fixed point, and return the shape of the call's result."""
-        stacks: dict[int, Stack] = {0: []}
-        pending = {0}
+        stacks: dict[int, Stack] = {0: []}  # before each instruction, by its index
+        pending = {0}  # the instructions whose stack has changed since they were last visited
         while pending:
             index = min(pending)
             pending.remove(index)
@@ -208,6 +224,8 @@ class CallAnalysis:
                 handler = self.position[entry.target]
                 # The interpreter unwinds, and pushes perhaps an offset and then the exception.
                 stack = before[: entry.depth] + [None] * (1 + entry.lasti)
+                # This handler discards the entry below the exception: a comprehension's partial
+                # result.
                 if [(o.opname, o.arg) for o in self.ops[handler : handler + 2]] == DROPS_SECOND:
                     stack[-2] = None
                 yield handler, stack
@@ -255,6 +273,7 @@ class CallAnalysis:
             case "GET_ITER" if growth == 0:
                 stack[-1] = items_of(element(stack[-1]))
             case "FOR_ITER":
+                # Keep the iterator and push an item. On leaving the loop, `growth` may drop them.
                 stack[-1:] = [stack[-1], element(stack[-1])][: 1 + growth]
             case "LIST_APPEND":
                 appended = items_of(stack.pop())
@@ -324,6 +343,7 @@ class CallAnalysis:
             elif verb == "LOAD":  # a cell goes into a closure; see `call_nested`
                 stack.append(None if is_cell else self.variables.setdefault(name, None))
             elif verb == "STORE" and (shape := stack.pop()) is not Marker.SAVED:
+                # A variable has one shape for the whole call, so every store must agree with it.
                 known = self.variables.setdefault(name, widen(shape))
                 if is_cell or known != widen(shape):
                     raise Escapes
@@ -372,6 +392,7 @@ class CallAnalysis:
             case [Known() | Nested() as mapped, Items(item)] if function is map:
                 return items_of(self.call(mapped, [item], {}))
             case [Items(item) as items] if function in (min, max, sorted):
+                # Without a key, whole nodes would be compared.
                 if keywords.keys() - {"reverse"} != {"key"}:
                     raise Escapes
                 require_untracked(self.call(keywords["key"], [item], {}))
@@ -380,7 +401,11 @@ class CallAnalysis:
 
 
 def bind(code: CodeType, arguments: Stack, keywords: Variables) -> Variables:
-    """Return the shapes of a function's named parameters."""
+    """Return the shapes of a function's named parameters.
+
+    `arguments` and `keywords` are the shapes (abstract values) that a call passes. Raises Escapes
+    if one would go to `*args` or `**kwargs`, where it cannot be followed.
+    """
     names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
     if len(arguments) > code.co_argcount or keywords.keys() - names[code.co_posonlyargcount :]:
         raise Escapes
@@ -389,6 +414,7 @@ def bind(code: CodeType, arguments: Stack, keywords: Variables) -> Variables:
 
 
 def look_up(namespace: dict[str, Any], name: str) -> Shape:
+    """Return a global's value as a known constant, or None (unknown) if it is not defined."""
     return Known(namespace[name]) if name in namespace else None
 
 

@@ -62,7 +62,7 @@ class Nested:
 
     @property
     def is_comprehension(self) -> bool:
-        return self.code.co_varnames[:1] == (".0",)
+        return self.code.co_varnames[:1] == (".0",)  # the compiler's name for its iterator
 
 
 @dataclass(frozen=True, eq=False)
@@ -92,6 +92,7 @@ def is_tracked(shape: Shape) -> bool:
 
 
 def require_untracked(*shapes: Shape) -> None:
+    """Raise Escapes, which ends the analysis, if any of these values may lead to a node."""
     if any(map(is_tracked, shapes)):
         raise Escapes
 
@@ -102,7 +103,11 @@ def widen(shape: Shape) -> Shape:
 
 
 def join(first: Shape, second: Shape) -> Shape:
-    """Return a shape that covers both. Raises Escapes."""
+    """Return a shape (abstract value) that covers both, where two paths of control meet.
+
+    An empty new list fits any sequence of nodes. Otherwise, different shapes join to None, a value
+    without nodes, and Escapes is raised if either holds a node.
+    """
     if first == second or (isinstance(first, Items) and second is Marker.NEW_LIST):
         return first
     if first is Marker.NEW_LIST and isinstance(second, Items):
@@ -112,10 +117,12 @@ def join(first: Shape, second: Shape) -> Shape:
 
 
 def items_of(item: Shape) -> Shape:
+    """Return the shape of a sequence of such items, or None if they hold no node."""
     return Items(item) if is_tracked(item) else None
 
 
 def tuple_of(parts: Iterable[Shape]) -> Shape:
+    """Return the shape of a tuple with these parts, or None if none holds a node."""
     widened = tuple(map(widen, parts))
     return Parts(widened) if any(widened) else None
 
@@ -132,7 +139,12 @@ def element(shape: Shape) -> Shape:
 
 
 def library_result(function: Any, arguments: list[Shape], keywords: Iterable[str]) -> Shape:
-    """Return the result of a library function that only rearranges nodes. Raises Escapes."""
+    """Return the shape of the result of a built-in or `itertools` function, such as `zip`.
+
+    A shape says where in a value the nodes are; None is a value without any. `arguments` are
+    shapes, and `keywords` are the names of the keyword arguments. Raises Escapes unless the
+    function only rearranges or counts nodes, without looking into them.
+    """
     if not arguments or set(keywords) - {"strict", "start", "r"}:
         raise Escapes
     if function in (zip, product):

@@ -67,19 +67,25 @@ REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
 
 
 class Scan:
-    """A breadth-first walk, in an order that is the same in every process."""
+    """Finds the code and mutable objects that some values lead to, and watches them for changes.
+
+    The walk is breadth first, in an order that is the same in every process. A *watch* is a shallow
+    copy of one object. A `path` is a value's dotted name in messages. `is_harmless(path)` says
+    whether the user allows that variable to change. Without `follows_code`, functions, classes and
+    modules are not entered. Code *under test* is the user's or a third-party library's.
+    """
 
     def __init__(self, is_harmless: Callable[[str], bool], follows_code: bool = True) -> None:
         self.is_harmless = is_harmless
         self.follows_code = follows_code
-        self.visited: dict[int, Any] = {}
+        self.visited: dict[int, Any] = {}  # by address
         self.code: dict[int, tuple[CodeType, dict[str, Any]]] = {}  # with its globals
         self.variables: list[tuple[str, object]] = []  # globals, class attributes and defaults
         self.watches: list[Watch] = []
-        self.namespaces: dict[int, GlobalsWatch] = {}
+        self.namespaces: dict[int, GlobalsWatch] = {}  # by the address of a module's globals
         self.modules: list[ModuleType] = []  # those that the code holds as values
         self.attributes: dict[str, None] = {}  # the names that it may look up in them
-        self.queue: deque[tuple[str, object]] = deque()
+        self.queue: deque[tuple[str, object]] = deque()  # (path, value) pairs still to visit
         self.is_in_handler = False
 
     def add(self, path: str, value: object) -> None:
@@ -88,7 +94,12 @@ class Scan:
         self.finish()
 
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
-        """Add code that a handler is about to execute, and its function or class."""
+        """Scan code that a running handler is about to execute. `namespace` is its globals.
+
+        The top-level function or class that contains the code is scanned too. Meanwhile
+        `is_in_handler` keeps callable globals from being watched for rebinding, since a stub may
+        have replaced them for the duration of the handler.
+        """
         self.is_in_handler = True
         try:
             self.visit_code(code, namespace)
@@ -127,6 +138,7 @@ class Scan:
         """Watch an object that is not code, and queue its class and members."""
         kind = type(value)
         if kind not in (list, dict, set):
+            # Calls of the `random` module's generator are refused separately, by the profile hook.
             if value is GLOBAL_RANDOM or not has_watchable_state(kind):
                 return
             self.queue.append((path, kind))
@@ -170,11 +182,13 @@ class Scan:
         for code in nested_code(outer):
             self.code[id(code)] = code, namespace
             names = dict.fromkeys(global_names(code))
+            # Such code can reach globals that its bytecode does not name.
             if not {"globals", "eval", "exec"}.isdisjoint(names):
                 self.add_all_globals(code, namespace)
             for name in names:
                 self.add_global(namespace, name)
                 module = namespace.get(name)
+                # Likewise for `getattr(module, name)` and the like.
                 if type(module) is ModuleType and not REFLECTION.isdisjoint(code.co_names):
                     self.add_all_globals(code, vars(module))
             for name in code.co_names:
@@ -252,10 +266,12 @@ def imported_modules(code: CodeType, namespace: dict[str, Any]) -> Iterator[obje
     Their constants must have names before the first state is frozen or thawed. The optional
     dependencies of a library are left alone, and found if their code runs.
     """
+    # With `import_module` or `sys.modules`, any string constant may name a module.
     if not DYNAMIC_IMPORT.isdisjoint(code.co_names) and origin_of(namespace) is Origin.USER:
         names = [name for name in (namespace.get("__name__"), *code.co_consts) if type(name) is str]
         yield from map(sys.modules.get, names)
     for name, members, level in imports(code):
+        # Within the same package.
         is_internal = level or top_level(name) == top_level(str(namespace.get("__name__")))
         if is_internal or (origin_of(namespace) is Origin.USER and module_origin(name).is_checked):
             with suppress(Exception, SystemExit):  # the handler will raise it again

@@ -34,11 +34,20 @@ SET_OPERATORS = (ast.BitOr, ast.BitAnd, ast.BitXor, ast.Sub)
 
 
 def wrapped(taints: Iterable[int]) -> int:
+    """Return the taint of a container whose members have these taints.
+
+    A taint is 0 for a value without sets, 1 for a set, 2 for a container of sets, and so on.
+    """
     taint = max(taints, default=0)
     return taint and min(taint + 1, MAX_TAINT)
 
 
 def taint_of(value: Any, depth: int = MAX_TAINT) -> int:
+    """Return 1 for a set of several members, 2 for a container of such sets, and so on; else 0.
+
+    To bound the cost, this looks `depth` levels down, and at the first 16 members of each
+    container.
+    """
     if type(value) in (set, frozenset):
         return SET if len(value) > 1 else 0
     if depth and type(value) in (dict, list, tuple):
@@ -48,20 +57,29 @@ def taint_of(value: Any, depth: int = MAX_TAINT) -> int:
 
 
 def called_name(node: ast.AST) -> str:
+    """Return "f" for a call `f(...)` or `x.f(...)`, and "" for any other syntax node."""
     function = getattr(node, "func", None)
     return getattr(function, "id", "") or getattr(function, "attr", "")
 
 
 def attributes_in(taints: Taints) -> Taints:
+    """Return the nonzero taints of attributes, whose keys begin with a dot; drop the variables."""
     return {name: taint for name, taint in taints.items() if taint and name.startswith(".")}
 
 
 class SetFlow:
+    """Finds the places where `functions` may iterate over a set whose order is not explored.
+
+    Such a set is built during the call, or is among `constants`, which are (dotted name, value)
+    pairs. A value's *taint* is 0 if it has no such set, 1 if it is one, 2 if it is a container of
+    them, and so on.
+    """
+
     def __init__(
         self, functions: Sequence[Function], constants: Iterable[tuple[str, object]]
     ) -> None:
         self.functions = functions
-        self.by_name: dict[str, list[Function]] = {}
+        self.by_name: dict[str, list[Function]] = {}  # __init__ is under its class's name
         for function in functions:
             name = function.code.co_qualname.removesuffix(".__init__").rpartition(".")[2]
             self.by_name.setdefault(name, []).append(function)
@@ -70,8 +88,9 @@ class SetFlow:
             for path, value in constants
             if (taint := taint_of(value))
         }
+        # The results of `analyze`, by the function and the taints with which it was entered.
         self.summaries: dict[object, tuple[int, Taints]] = {}
-        self.places: list[tuple[Function, int]] = []
+        self.places: list[tuple[Function, int]] = []  # the findings, with line numbers
 
     def ordered_uses(self) -> list[tuple[Function, int]]:
         """Return the function and line of each use that may reveal the order of such a set."""
@@ -80,7 +99,11 @@ class SetFlow:
         return self.places
 
     def analyze(self, function: Function, taints: Taints, depth: int) -> tuple[int, Taints]:
-        """Return the taint of a function's result, and of the attributes after the call."""
+        """Return the taint of a function's result, and of the attributes after the call.
+
+        `taints` are those of the parameters and attributes on entry. `depth` counts the enclosing
+        calls; from MAX_CALL_DEPTH on, a new call is taken to be untainted.
+        """
         key = function, frozenset(item for item in taints.items() if item[1])
         if key not in self.summaries and depth < MAX_CALL_DEPTH:
             self.summaries[key] = 0, {}  # for recursive calls
@@ -91,13 +114,20 @@ class SetFlow:
 
 
 class Body:
-    """One pass over a function, in execution order."""
+    """One pass over a function's syntax tree, which reports where it iterates over a set.
+
+    A value's *taint* is 0 if it involves no set, 1 (SET) for a set, 2 for a container of sets, and
+    so on. Taking a member subtracts one. Only sets whose order the checker does not control count.
+    `taints` has the current taint of each variable and ".attribute". `depth` counts the enclosing
+    calls. A consumer is *order-blind* if, like `len`, it gives the same result for any order.
+    """
 
     def __init__(self, flow: SetFlow, function: Function, taints: Taints, depth: int) -> None:
         self.flow = flow
         self.function = function
         self.taints = taints
         self.depth = depth
+        # The highest taint returned so far, and the number of loops around the current statement.
         self.result = self.loops = 0
 
     def visit_all(self, nodes: Iterable[ast.AST]) -> list[int]:
@@ -139,6 +169,7 @@ class Body:
         return 0
 
     def visit_statement(self, node: ast.stmt) -> None:
+        """Apply a statement's assignments to the taints, and visit its expressions."""
         match node:
             case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=values)):
                 for target, taint in zip(targets, self.visit_all(values), strict=False):
@@ -149,6 +180,7 @@ class Body:
                     self.assign(target, taint)
             case ast.AnnAssign(value=ast.expr() as value):
                 self.assign(node.target, self.visit(value))
+            # `items += members` iterates over the members.
             case ast.AugAssign(op=ast.Add(), value=value):
                 self.iterate(value, self.visit(value))
             case ast.For() | ast.While():
@@ -158,6 +190,7 @@ class Body:
                 self.visit_branches([node.body, node.orelse])
             case ast.Match():
                 self.visit(node.subject)
+                # []: no case matches.
                 self.visit_branches([[], *(case.body for case in node.cases)])
             case ast.Return(value=ast.expr() as value):
                 taint = self.visit(value)
@@ -170,6 +203,7 @@ class Body:
                 self.visit_all(ast.iter_child_nodes(node))
 
     def visit_branches(self, branches: Iterable[Sequence[ast.AST]]) -> None:
+        """Visit alternative blocks from the same taints, and keep each name's highest taint."""
         before, after = self.taints, dict[str, int]()
         for branch in branches:
             self.taints = dict(before)
@@ -178,6 +212,7 @@ class Body:
         self.taints = after
 
     def visit_loop(self, node: ast.For | ast.While) -> None:
+        """Visit a loop twice; from the third level of nesting on only once, to bound the cost."""
         self.loops += 1
         for _ in range(2 if self.loops < 3 else 1):  # the second pass sees what the first assigns
             if isinstance(node, ast.For):
@@ -188,6 +223,7 @@ class Body:
         self.loops -= 1
 
     def visit_comprehension(self, node: Any, is_order_blind: bool) -> int:
+        """Return a comprehension's taint. Its loop variables do not outlive it."""
         is_set = isinstance(node, ast.SetComp)
         outer = dict(self.taints)
         for clause in node.generators:
@@ -199,19 +235,23 @@ class Body:
         return SET if is_set else taint
 
     def bind_members(self, target: ast.expr, source: ast.expr, is_order_blind: bool) -> None:
+        """Handle `for target in source`. Report a set as the source, unless `is_order_blind`."""
         taint = self.visit(source)
         member = max(taint - 1, 0) if is_order_blind else self.iterate(source, taint)
         self.assign(target, member)
 
     def visit_operator(self, node: ast.BinOp) -> int:
+        """Return the taint of a binary operation. Only `+` and the set operators pass one on."""
         left, right = self.visit_all([node.left, node.right])
         if not isinstance(node.op, SET_OPERATORS):
             return max(left, right) if isinstance(node.op, ast.Add) else 0
+        # An operation on dict views, such as `a.keys() & b`, builds a new set.
         if {called_name(node.left), called_name(node.right)} & {"keys", "items"}:
             return SET
         return left  # a set derived from a restored one is controlled too
 
     def visit_attribute(self, node: ast.Attribute) -> int:
+        """Return the highest taint of an attribute's stored value and of any property so named."""
         self.visit(node.value)
         getters = [
             function
@@ -223,6 +263,12 @@ class Body:
         return max([stored, *(self.enter(getter, [], {}) for getter in getters)])
 
     def visit_call(self, node: ast.Call, is_order_blind: bool) -> int:
+        """Return the taint of a call's result, and report the sets that the call may iterate over.
+
+        The callee is known only by name, so every analyzed function of that name is entered. An
+        unknown function is assumed to iterate over its arguments, unless it is listed as
+        order-blind or its name looks like that of a class.
+        """
         name = called_name(node)
         owner = node.func.value if isinstance(node.func, ast.Attribute) else None
         receiver = self.visit(owner or node.func)
@@ -237,10 +283,10 @@ class Body:
         result = max((self.enter(callee, arguments, keywords) for callee in callees), default=0)
         if name in ("set", "frozenset") and not owner:
             return SET
-        if name == "defaultdict":
+        if name == "defaultdict":  # `defaultdict(set)` is a container of sets
             return wrapped(getattr(a, "id", "") in ("set", "frozenset") for a in node.args)
         if name in DERIVING:
-            is_unbound = getattr(owner, "id", "") in ("set", "frozenset")
+            is_unbound = getattr(owner, "id", "") in ("set", "frozenset")  # as in `set.union(a, b)`
             return max([receiver, is_unbound, *(arguments if name.endswith("copy") else ())])
         if owner and name in STORING | FETCHING | {"values", "items"}:
             return max(result, self.access_container(name, owner, receiver, arguments))
@@ -252,6 +298,11 @@ class Body:
     def access_container(
         self, method: str, owner: ast.expr, taint: int, arguments: list[int]
     ) -> int:
+        """Return the taint of the result of `owner.method(...)`, a method of a built-in container.
+
+        `taint` is the container's, and `arguments` are the arguments' taints. A method that stores
+        a set taints the container.
+        """
         if method in ("values", "items"):
             return wrapped([taint]) if method == "items" else taint
         # Outside a loop, `setdefault(key, set()).add(x)` makes a set with only one order.
@@ -260,8 +311,13 @@ class Body:
         return self.iterate(owner, taint) if method in FETCHING else 0
 
     def enter(self, callee: Function, arguments: list[int], keywords: Taints) -> int:
+        """Analyze a call with arguments of these taints, and return the taint of its result.
+
+        The callee sees the caller's attribute taints, and its own are copied back.
+        """
         names = callee.code.co_varnames[: callee.code.co_argcount]
         scope = callee.code.co_qualname.rpartition(".")[0]
+        # A scope that ends in "<locals>" is a function, not a class. A method's `self` is skipped.
         is_method = bool(scope) and not scope.endswith(">") and len(names) > len(arguments)
         bound = dict(zip(names[is_method:], arguments, strict=False)) | keywords
         taints = attributes_in(self.taints) | {n: taint for n, taint in bound.items() if taint}
@@ -276,6 +332,7 @@ class Body:
         return max(taint - 1, 0)
 
     def assign(self, target: ast.expr, taint: int) -> None:
+        """Give an assignment's target this taint. Unpacking a set is reported as an iteration."""
         match target:
             case ast.Name(id=name):
                 self.taints[name] = taint
@@ -289,5 +346,6 @@ class Body:
                     self.assign(part, member)
 
     def store(self, container: ast.expr, taint: int) -> None:
+        """Record that a value with this taint is put into the expression `container`."""
         if taint:
             self.assign(container, wrapped([taint]))

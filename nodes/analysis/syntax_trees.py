@@ -49,7 +49,11 @@ class Function:
 def parse_functions(
     compiled: Iterable[tuple[CodeType, dict[str, Any]]],
 ) -> tuple[list[Function], list[CodeType]]:
-    """Return the functions whose source is available, and the code of the others."""
+    """Return the functions whose source is available, and the code of the others.
+
+    `compiled` has (code, globals) pairs. Generated dataclass methods, and comprehensions whose
+    source is part of another function's, are in neither list.
+    """
     functions: list[Function] = []
     unreadable: list[CodeType] = []
     files: dict[str, dict[tuple[str, int], list[Definition]]] = {}

@@ -72,7 +72,11 @@ def is_file(stream: object) -> bool:
 
 
 def external_call(frame: FrameType, function: Any) -> str | None:
-    """Like `external_name`, but also considers the arguments with which `frame` calls it."""
+    """Return the name of a C function that `frame` is calling, if the call uses the outside world.
+
+    That means a clock, randomness or I/O; otherwise return None. A conversion such as `localtime`
+    reads the clock only if it is given no time. `Random.seed` counts only if it is given no seed.
+    """
     name = function.__name__
     if name in CONVERSIONS and argument_count(frame.f_code, frame.f_lasti) >= CONVERSIONS[name]:
         return None

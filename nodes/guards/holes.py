@@ -36,9 +36,12 @@ RISKY_NAMES = {"set", "frozenset", "environ", "getenv", "putenv", "time", "rando
 def find_holes(
     shared: SharedState, executed: Container[int], stubbed: Container[str]
 ) -> Iterator[str]:
-    """Yield one warning for each known hole that the nodes' code may fall into.
+    """Yield a warning for each kind of code whose behaviour the checker may miss.
 
-    Covers all the user's code that the nodes can reach, and the library code that has run.
+    Examples are a set that is iterated in only one order, and state kept in `os.environ`. This
+    covers all the user's code that the nodes can reach, and the library code that has run.
+    `shared.scan` lists the reachable code and variables. `executed` has the addresses of the code
+    objects that have run. `stubbed` names the functions that are replaced during a check.
     """
     relevant = [
         (code, namespace)
@@ -46,7 +49,7 @@ def find_holes(
         if key in executed or (origin_of(namespace) is Origin.USER and not is_for_display(code))
     ]
     functions, unreadable = parse_functions(relevant)
-    places: dict[str, list[str]] = {
+    places: dict[str, list[str]] = {  # source locations, by the template of their warning
         OWN_SET: [],
         LIBRARY_SET: [],
         CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
@@ -81,12 +84,21 @@ def format_places(places: Iterable[str]) -> str:
 
 
 def risky_names(code: CodeType) -> set[str]:
+    """Return the names in some code that suggest sets, clocks, randomness or the environment.
+
+    Sets in `__init__` do not count: once stored in a node, they are iterated in every order.
+    """
     builds_set = any(step.opname == "BUILD_SET" for step in get_instructions(code))
     names = RISKY_NAMES.intersection(code.co_names) | ({"set"} if builds_set else set())
     return names - {"set", "frozenset"} if code.co_name == "__init__" else names
 
 
 def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]:
+    """Yield the location of each `functools.cache` function that is used and not declared harmless.
+
+    `used_names` are the global and attribute names that the nodes' code mentions. A function is
+    used if they include its own name, or that of a variable that holds it.
+    """
     aliases = {id(v) for path, v in shared.scan.variables if path.rpartition(".")[2] in used_names}
     cached: list[Any] = [v for v in shared.scan.visited.values() if type(v) is CachedFunction]
     for value in cached:
@@ -101,7 +113,12 @@ def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]
 def external_uses(
     function: Function, attributes: Mapping[str, object], stubbed: Container[str]
 ) -> Iterator[tuple[str, int]]:
-    """Yield the warning and line of each use of the outside world that the hook cannot see."""
+    """Yield (warning, line) for each use of the outside world that a profile hook cannot see.
+
+    These are uses of the environment, and clock, random or I/O functions that C code may call, as
+    in `defaultdict(time.time)`. `attributes` has known values by attribute name. `stubbed` names
+    the functions that are replaced during a check, and so are exempt.
+    """
     nodes = [node for statement in function.body for node in ast.walk(statement)]
     called = {node.func for node in nodes if isinstance(node, ast.Call)}
     assigned = {node.value for node in nodes if isinstance(node, ast.Assign)}
@@ -121,7 +138,11 @@ def external_uses(
 def resolve(
     node: ast.expr, scope: Mapping[str, object], attributes: Mapping[str, object]
 ) -> object:
-    """Return the object that a dotted name probably refers to, without running any code."""
+    """Return the object that a dotted name probably refers to, without running any code.
+
+    `scope` has the values of plain names. `attributes` has known values by attribute name, whatever
+    their owner; only a `partial` is taken from there. Returns None if the object is unknown.
+    """
     if isinstance(node, ast.Name):
         return scope.get(node.id)
     if not isinstance(node, ast.Attribute):
@@ -136,6 +157,10 @@ def resolve(
 
 
 def is_external(value: object) -> bool:
+    """Return whether a value is a C function that uses a clock, randomness or I/O.
+
+    Time conversions such as `strftime` are left out, since that depends on their arguments.
+    """
     if type(value) is not BuiltinFunctionType:
         return False
     return value.__name__ not in CONVERSIONS and external_name(value) is not None

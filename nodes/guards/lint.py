@@ -30,7 +30,10 @@ def _cached_missing_returns(key: tuple[type, object]) -> tuple[str, ...]:
 
 
 def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str]:
-    """Yield an error for each unused method, also inherited, whose name resembles a handler's."""
+    """Yield an error for each unused method, also inherited, whose name resembles a handler's.
+
+    `kind` is the node class. The method names in `exempt` are never reported.
+    """
     bases = reversed(kind.__mro__[:-1])  # without `object`, and so that overrides win
     members = {name: value for base in bases for name, value in vars(base).items()}
     for name, value in members.items():
@@ -45,6 +48,8 @@ def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str
             missing = [
                 method for method in (*similar, stem) if method in PARAMETERS.keys() - members
             ]
+            # Prefer a handler that the class lacks. One that it has is suggested only for a method
+            # of the class itself, not an inherited one.
             suggestions = missing or (similar if name in vars(kind) else [])
             if suggestions and not calls_method(kind, name):
                 yield f"{kind.__name__}.{name} is never called; did you mean {suggestions[0]}?"
@@ -73,6 +78,7 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
         else:
             description = "a class attribute"
             is_handler = False
+        # With a `timeout` method, `timers` is surely meant as a handler, whatever it holds.
         if is_handler or (name == "timers" and has_timeout and not callable(member)):
             expected = ", ".join(filter(None, ("self", parameters)))
             yield (
@@ -92,6 +98,7 @@ def looks_like_handler(node: Any, name: str) -> bool:
         value = getattr(node, name)
     except Exception:  # data that is not defined in this state
         return False
+    # A handler may return (node, sends).
     first = value[0] if type(value) is tuple and len(value) == 2 else value
     is_timers = name == "timers" and isinstance(value, dict)
     return is_timers or callable(value) or type(first) in (type(node), GeneratorType)

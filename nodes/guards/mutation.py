@@ -71,7 +71,12 @@ def public_values(owner: Any) -> list[Any]:
 
 
 class ReachableState:
-    """The variables and containers that some classes and functions can reach and change."""
+    """The variables and containers that some classes and functions can reach and change.
+
+    `roots` are those classes and functions. `readers` and `namespaces` hold (name for messages,
+    function that returns a shallow copy) pairs. `changed` compares what the readers return with
+    `snapshot`.
+    """
 
     def __init__(self, roots: list[Any]) -> None:
         self.roots = roots
@@ -80,10 +85,13 @@ class ReachableState:
     def scan(self) -> None:
         """Find the mutable state that is reachable from the roots, and take a snapshot of it."""
         self.readers: list[tuple[str, Callable[[], Any]]] = []  # each returns a shallow copy
+        # Readers of attributes, which are compared only if some code can assign attributes.
         self.namespaces: list[tuple[str, Callable[[], Any]]] = []
+        # Whether some code may bypass `frozen=True`, as with `object.__setattr__`, and whether any
+        # assigns or deletes an attribute.
         self.can_unfreeze = self.sets_attributes = False
         self.is_deterministic = True
-        self.calls = 0
+        self.calls = 0  # counted by `should_repeat`
         queue = [(getattr(root, "__name__", type(root).__name__), root) for root in self.roots]
         visited = set()
         for name, value in queue:  # the queue grows during the loop
@@ -123,6 +131,10 @@ class ReachableState:
                 yield from ((f"{name}.{key}", part) for key, part in attributes(value).items())
 
     def visit_namespace(self, owner: type | ModuleType) -> Iterator[tuple[str, Any]]:
+        """Watch the attributes of a class or module, and yield a class's named bases and members.
+
+        A module's members are not yielded: `visit_function` follows only those that code names.
+        """
         if is_standard(owner):
             return
         self.namespaces.append((f"an attribute of {owner.__name__}", partial(public_values, owner)))
@@ -145,6 +157,7 @@ class ReachableState:
         cells = dict(zip(code.co_freevars, function.__closure__ or (), strict=True))
         for operation, name in sorted(used):
             is_builtin = operation == "LOAD_GLOBAL" and name not in scope
+            # The scan cannot vouch for a local import, or for a built-in such as `id` or `open`.
             if operation in UNSCANNED_LOADS or (is_builtin and not is_pure_builtin(name)):
                 self.is_deterministic = False
             if operation in ("STORE_ATTR", "DELETE_ATTR"):
@@ -197,7 +210,11 @@ def is_metadata(part: Any) -> bool:
 
 @lru_cache(1024)
 def shared_state_of(*serials: str) -> ReachableState:
-    """Return `shared_state` for serial numbers as they occur in an encoding."""
+    """Return the mutation watcher for the classes and functions in an encoded value.
+
+    `serials` are their serial numbers in order of occurrence. Caching by that sequence spares most
+    calls the construction of a set.
+    """
     return shared_state(frozenset(serials))
 
 
@@ -213,6 +230,12 @@ class MutationGuard:
     __slots__ = ("arguments", "encoding", "is_needed", "node", "node_encoding", "shared")
 
     def __init__(self, node: Any, arguments: tuple[Any, ...]) -> None:
+        """Record the encodings (see `identity`) of a node and of a handler's arguments.
+
+        The serial numbers in an encoding identify the classes and functions in the value. `shared`
+        watches the globals and containers that those can reach. `is_needed` is False if nothing can
+        change, so that `verify` may be skipped.
+        """
         self.node = node
         self.arguments = arguments
         self.node_encoding = node_encoding = node_identity(node)
@@ -223,8 +246,9 @@ class MutationGuard:
         self.is_needed = shared.can_unfreeze or bool(shared.readers) or MUTABLE in encoding
 
     def verify(self, where: object) -> None:
-        """Raise ModelError if anything has changed."""
+        """Raise ModelError, naming the call `where`, if the node, input or shared state changed."""
         shared = self.shared
+        # Cached encodings assume that frozen values never change, which this code may violate.
         if shared.can_unfreeze:
             clear_cache()
         if shared.can_unfreeze or MUTABLE in self.encoding:

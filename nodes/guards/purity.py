@@ -26,7 +26,13 @@ IMPORT_CODE = vars(sys.modules["_frozen_importlib"])["_find_and_load"].__code__
 
 
 class Guards:
-    """The guards of one network. `roots` are its constructor arguments and property functions."""
+    """Detects handlers that use a clock, randomness or I/O, or change state outside their node.
+
+    `kinds` are the node classes of one network, and `roots` are its constructor arguments, messages
+    and property functions. `harmless` names the variables that the user allows to change.
+    `references` receives names for the constants that are found. A *watch* is a shallow copy of one
+    object outside the nodes, against which changes are detected.
+    """
 
     def __init__(
         self,
@@ -39,7 +45,7 @@ class Guards:
         self.refusal: str | None = None  # kept, because a retried step may undo its change
         self.shared = SharedState(self.kinds, harmless, references, roots)
         self.executed: dict[int, CodeType] = {}  # the code that has run under the hook, by address
-        self.is_hooked = False
+        self.is_hooked = False  # whether `run` has installed the profile hook
 
     def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
         """Return `function()`. Calls `refuse(reason)` if it uses a clock, randomness or I/O."""
@@ -88,7 +94,12 @@ class Guards:
         return hook
 
     def enter(self, frame: FrameType) -> None:
-        """Handle the first call of a function, or any call that imports or logs."""
+        """React to a Python call, seen by the profile hook, of code that is not in `executed`.
+
+        Imports and diagnostic code, such as logging, may use clocks and files, so the hook is
+        suspended until they return. Other code is recorded as executed. If it is under test, the
+        globals that it names are watched from now on.
+        """
         code = frame.f_code
         origin = origin_of(frame.f_globals)
         if code is IMPORT_CODE:  # an import may add to registries, once
@@ -105,7 +116,10 @@ class Guards:
                 self.shared.add_running(code, frame.f_globals)
 
     def after_call(self, where: object) -> None:
-        """Raise ModelError if shared state has changed. Large state is compared periodically."""
+        """Raise ModelError if shared state has changed. Large state is compared periodically.
+
+        `where` names the handler call that has just ended.
+        """
         self.require_unchanged(self.shared.frequent, where)
         if self.shared.is_full_comparison_due():
             self.require_unchanged(self.shared.scan.watches, where, " or an earlier handler")
@@ -115,7 +129,12 @@ class Guards:
         self.require_unchanged(self.shared.scan.watches, "a handler or property")
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
-        """Raise ModelError, blaming `where`, if a watch shows a change now or has done before."""
+        """Raise ModelError if a watched object has changed, or if a change was seen before.
+
+        `where` names the call to blame. `others` is appended to it in the message, as in " or an
+        earlier handler". The first message is kept in `self.refusal` and raised on every later
+        call, since a retried step may have undone the change.
+        """
         if self.refusal is None and (change := self.shared.first_change(watches)):
             self.refusal = (
                 f"{where}{others} changes state outside the node: {change}; keep it in self, or"
@@ -129,7 +148,11 @@ class Guards:
         self.shared.accept_changes(self.shared.scan.watches)
 
     def warnings(self) -> Iterator[str]:
-        """Yield a line for each kind of code that the guards cannot see through."""
+        """Yield a warning for each kind of code whose effects the guards cannot detect.
+
+        An example is a use of `os.environ`. A node class's `stubs` name the functions that are
+        replaced during a check. Such a function is exempt only if every class replaces it.
+        """
         stubs = [set(getattr(kind, "stubs", ())) for kind in self.kinds]
         return find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
 
@@ -147,7 +170,11 @@ def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:
 
 
 def describe_call(frame: FrameType, name: str) -> str | None:
-    """Return the refusal for an external call, or None if the checker itself has made it."""
+    """Return the refusal for an external call, or None if the checker itself has made it.
+
+    `name` is the clock, random or I/O function that `frame` is calling. The refusal is an error
+    message.
+    """
     # Blame the first caller outside the standard library, and name the function that it called.
     while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
         name = f"{frame.f_globals['__name__']}.{frame.f_code.co_name}" if is_public(frame) else name

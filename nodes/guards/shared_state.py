@@ -23,7 +23,13 @@ COST_PER_CALL = 2_000  # in the unit of `Watch.cost`
 
 
 class SharedState:
-    """The objects that handlers can reach without going through their node."""
+    """The objects that handlers can reach without going through their node.
+
+    `scan` finds them, starting from the node classes (`kinds`) and from the network's arguments,
+    messages and properties (`roots`). It keeps a *watch*, which is a shallow copy, of each.
+    `harmless` names the variables that the user allows to change. `references` gives constants
+    names, so that states refer to them and do not copy them.
+    """
 
     def __init__(
         self,
@@ -36,7 +42,7 @@ class SharedState:
         self.references = references
         self.scan = Scan(self.is_harmless)
         self.registered = 0  # how many of the scan's variables `references` knows
-        self.calls = 0
+        self.calls = 0  # of handlers, so far
         for kind in kinds:
             self.scan.add("", kind)
         self.add_roots(roots)
@@ -51,9 +57,10 @@ class SharedState:
         known = set(self.scan.visited)
         for root in roots:
             (properties if callable(root) else self.scan).add("argument", root)
-        passed = self.scan.visited.keys() - known
+        passed = self.scan.visited.keys() - known  # addresses of objects that only the roots reach
         spaces = {id(space): space for _, space in self.scan.code.values()}.values()
         named = [(f"{s.get('__name__')}.{key}", value) for s in spaces for key, value in s.items()]
+        # An object that compares by address must keep its identity, so it needs a global's name.
         self.scan.variables += [
             (path, value)
             for path, value in (*named, *properties.variables)
@@ -61,13 +68,22 @@ class SharedState:
         ]
 
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
-        """Watch what `code` names, if the scan has missed it. Call this before the code runs."""
+        """Start to watch the globals that `code` names, unless it has been scanned already.
+
+        `namespace` is the code's globals. The initial scan follows names, so it can miss code that
+        is called indirectly. Call this before the code runs, so that the watches record the values
+        from before any change.
+        """
         if id(code) not in self.scan.code:
             self.scan.add_running(code, namespace)
             self.update()
 
     def add_imported(self, name: str, unchanged: Iterable[Watch]) -> None:
-        """Watch a module that a handler has imported, and accept what the import has changed."""
+        """Watch a module that a handler has imported, and accept what the import has changed.
+
+        `name` is the module's name. `unchanged` are the watches that showed no change before the
+        import, so any change in them is the import's and not the handler's.
+        """
         if name in sys.modules:
             self.scan.add("", sys.modules[name])
             self.accept_changes(unchanged)
@@ -106,12 +122,14 @@ class SharedState:
     def is_full_comparison_due(self) -> bool:
         """Count a call, and return whether the watches outside `frequent` have their turn."""
         self.calls += 1
+        # Three early comparisons catch the usual mistakes without waiting for a long interval.
         return bool(self.interval) and (self.calls in (4, 16, 64) or not self.calls % self.interval)
 
     def first_change(self, watches: Sequence[Watch]) -> str | None:
         """Describe the first change that is not declared harmless, if any."""
         for watch in [watch for watch in watches if not watch.is_untouched()]:
             for path, change in watch.changes():
+                # Only this attribute is harmless, so the object's other changes still count.
                 if self.is_harmless(path) and path != watch.path:
                     continue
                 if not self.is_harmless(path) and not self.is_in_harmless_object(watch.target):

@@ -41,7 +41,11 @@ class Stubs:
 
 
 def patches(kind: type[Node], path: str, references: References) -> Iterator[Patch]:
-    """Yield the patch for a dotted name, and those for its `from ... import` aliases."""
+    """Yield the patch for a dotted name, and those for its `from ... import` aliases.
+
+    `path` is a key of `kind.stubs`, such as "os.urandom". A patch says which attribute to replace
+    while a handler runs. Raises ModelError if the name cannot be found or assigned.
+    """
     prefix, _, name = str(path).rpartition(".")
     try:
         owner = resolve_name(prefix)

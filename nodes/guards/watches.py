@@ -51,7 +51,11 @@ def format_change(*values: object) -> str:
 
 
 class Watch:
-    """Compares `read(target)` with its recorded value. `show` makes that value printable."""
+    """Detects a change in one object, `target`, by comparing its members with recorded ones.
+
+    `read(target)` returns the members, and `recorded` has them as of the last `record`. `show`
+    turns such a tuple into a value for messages, in which `path` names the object.
+    """
 
     def __init__(
         self,
@@ -70,7 +74,11 @@ class Watch:
         self.recorded = tuple(self.read(self.target))
 
     def cost(self) -> int:
-        """Estimate the time of one comparison, in members compared."""
+        """Estimate the time of one comparison, in members compared.
+
+        The constants are rough weights. Any watch costs 30, and one that goes through the pickle
+        protocol 500. A checksum costs one per 20 bytes.
+        """
         if self.read is read_buffer:
             return 30 + memoryview(self.target).nbytes // 20
         return (500 if self.read is read_opaque else 30) + len(self.recorded)
@@ -101,7 +109,11 @@ class Watch:
 
 
 class AttributeWatch(Watch):
-    """Watches the attributes of an object, class or module, and names the one that changed."""
+    """Watches the attributes of an object, class or module, and names the one that changed.
+
+    `read(target)` returns the attributes by name. `recorded` holds all the names followed by all
+    the values, in one flat tuple.
+    """
 
     def __init__(self, path: str, target: Any, read: Callable[[Any], Mapping[str, Any]]) -> None:
         self.attributes = partial(read, target)
@@ -156,6 +168,7 @@ class GlobalsWatch(AttributeWatch):
         return all(map(is_, current, self.recorded[len(self.names) :]))
 
     def is_relevant(self, name: str, old: object, new: object) -> bool:
+        """Return whether a global's change from `old` to `new` counts. A lazy import does not."""
         # `global Codec; from codec import Codec`, or a module's __getattr__, imports lazily.
         is_unbound = old is UNSET or old is None
         return not (is_unbound and callable(new) and getattr(new, "__name__", None) == name)
@@ -181,6 +194,7 @@ def native_base(kind: type) -> type:
 
 
 def read_cell(cell: CellType) -> tuple[object]:
+    """Return a 1-tuple with a closure variable's value, or with UNSET if it is unbound."""
     try:
         return (cell.cell_contents,)
     except ValueError:
@@ -214,6 +228,7 @@ def read_opaque(value: Any) -> tuple[object, ...]:
     with warnings.catch_warnings(action="ignore"), suppress(Exception):
         if probe := PROBES.get(type(value).__module__):
             return (getattr(value, probe)(),)
+        # Parts 1 and 2 are the constructor's arguments and the state. Look five levels down.
         return tuple(flatten(value.__reduce_ex__(2)[1:3], 5))
     return ()
 
@@ -227,6 +242,7 @@ def flatten(value: Any, depth: int) -> Iterator[object]:
             yield from flatten(member, depth - 1)
     elif depth:
         with suppress(Exception):
+            # Parts 1 and 2 are the constructor's arguments and the state.
             yield from flatten(value.__reduce_ex__(2)[1:3], depth - 1)
 
 
@@ -252,7 +268,11 @@ def watches_for(path: str, value: Any) -> Iterator[Watch]:
 
 
 def native_watch(path: str, value: Any, base: Any) -> Watch:
-    """Return the watch for the content that a value has as an instance of the C type `base`."""
+    """Return the watch for the content that a value has as an instance of the C type `base`.
+
+    Each watch gets a function that reads the content, and one that presents it in messages: `first`
+    shows its only item, and `hidden` shows nothing. `path` names the value there.
+    """
     if issubclass(base, dict | MappingProxyType):
         return Watch(path, value, read_dict, as_dict)
     if issubclass(base, list | tuple | deque | set | frozenset):
@@ -269,5 +289,5 @@ def native_watch(path: str, value: Any, base: Any) -> Watch:
         return Watch(path, value, lambda _: (), hidden)
     try:
         return Watch(path, value, read_buffer, hidden)
-    except (TypeError, ValueError):
+    except (TypeError, ValueError):  # it is not a buffer
         return Watch(path, value, read_opaque, hidden)

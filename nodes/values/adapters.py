@@ -67,6 +67,7 @@ def require_current_hashes(base: Any, table: Any) -> None:
 
 
 def read_set(base: Any, value: Any) -> Iterable[Any]:
+    """Return a set's members. `base` is set or frozenset; its iterator bypasses any subclass's."""
     require_current_hashes(base, value)
     return [*base.__iter__(value)]
 
@@ -149,6 +150,7 @@ def read_lock(lock: object) -> tuple[()]:
 
 
 def fill_cell(cell: types.CellType, content: Sequence[Any]) -> None:
+    """Set a closure variable. `content` holds its value, or is empty if it is unbound."""
     if content:
         cell.cell_contents = content[0]
 
@@ -169,7 +171,9 @@ def build_function(_: type, source: Any, name: str, qualname: str, *variables: A
 
 
 def build_partial(kind: Any, *state: Any) -> Any:
+    """Rebuild a `partial` from `state`: its function, arguments and keywords."""
     value = partial.__new__(kind, len)  # any callable will do; the state replaces it
+    # None: its __dict__ is restored separately.
     vars(partial)["__setstate__"](value, (*state, None))
     return value
 
@@ -192,6 +196,7 @@ def read_builtin_method(method: Any) -> Iterable[Any]:
 
 
 def build_builtin_method(_: type, receiver: Any, name: str, owner: type | None) -> Any:
+    """Bind the method `name` of class `owner` to `receiver`; with no owner, look it up there."""
     return getattr(receiver, name) if owner is None else vars(owner)[name].__get__(receiver)
 
 
@@ -213,7 +218,11 @@ def read_memoryview(view: memoryview) -> Iterable[Any]:
 
 
 def build_memoryview(_: type, *content: Any) -> memoryview:
-    """Rebuild a view from the result of `read_memoryview`."""
+    """Rebuild a view from the result of `read_memoryview`.
+
+    `content` is empty for a released view. `offset` and `strides` are in bytes, and `code` is the
+    `struct` format of one item.
+    """
     if not content:
         with memoryview(b"") as released:
             return released
@@ -230,7 +239,10 @@ def build_memoryview(_: type, *content: Any) -> memoryview:
 
 
 def read_generator(generator: Any) -> Iterable[Any]:
-    """Return the position, and the function, variables and evaluation stack."""
+    """Return the position, and the function, variables and evaluation stack.
+
+    The position is the offset of its last instruction. A finished generator gives ().
+    """
     frame = getattr(generator, FRAMES[type(generator)])
     if frame is None:
         return ()
@@ -244,32 +256,45 @@ def read_generator(generator: Any) -> Iterable[Any]:
 
 
 def read_table_iterator(iterator: Any) -> Iterable[Any]:
-    """Return the dict or set of an iterator, and the remaining items."""
+    """Return the dict or set of an iterator, and the remaining items.
+
+    The items are None if the iterator can no longer be used.
+    """
     tables = [p for p in gc.get_referents(iterator) if isinstance(p, dict | set | frozenset)]
     try:
+        # `__reduce__` returns (iter, (remaining items,)), without advancing the iterator.
         return *tables, tuple(iterator.__reduce__()[1][0])
     except RuntimeError:  # the table has changed size
         return *tables, None
 
 
 def read_reduced(base: Any, value: Any) -> Iterable[Any]:
-    """Return the constructor, arguments, state and items with which pickle would store a value."""
+    """Return the constructor, arguments, state, items and dict pairs that pickle would store.
+
+    `base` is the class whose pickling hooks are used: normally the value's nearest base written in
+    C. The hooks of a Python subclass are avoided, since they may leave state out. Raises TypeError
+    if the value cannot be read in this way.
+    """
     parts: Any
     if base in copyreg.dispatch_table:
         parts = copyreg.dispatch_table[base](value)
+    # From Python 3.12 on, pickling these iterators warns that it is deprecated.
     elif base.__module__ == "itertools":
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
             parts = base.__reduce__(value)
+    # The inherited `__reduce_ex__` would call a subclass's `__reduce__` in place of this one.
     elif base.__reduce_ex__ is object.__reduce_ex__ and base.__reduce__ is not object.__reduce__:
         parts = base.__reduce__(value)
     elif base.__reduce_ex__ is not object.__reduce_ex__ or not overrides_pickling(value, base):
-        parts = base.__reduce_ex__(value, 4)
+        parts = base.__reduce_ex__(value, 4)  # 4 is the pickle protocol
     else:
         raise TypeError("only the subclass can be pickled")
+    # A string names a global. A sixth part is a function that sets the state.
     if isinstance(parts, str) or parts[5:]:
         raise TypeError("pickled by name or with a custom setter")
     constructor, arguments, state, items, pairs = (*parts, None, None, None)[:5]
     content = constructor, arguments, state, tuple(items or ()), tuple(pairs or ())
+    # Pickle forgets that a NumPy view shares memory, so add its owner and its place there.
     if base.__name__ == "ndarray" and not isinstance(value.base, bytes | None):
         return *content, value.base, buffer_offset(value, value.base), value.strides
     return content
@@ -282,7 +307,11 @@ def overrides_pickling(value: Any, base: type) -> bool:
 
 
 def build_reduced(base: Any, kind: type, *content: Any) -> Any:
-    """Rebuild a value from the result of `read_reduced`, as unpickling would."""
+    """Rebuild a value from the result of `read_reduced`, as unpickling would.
+
+    `kind` is the class of the value. `base` is the base class whose methods fill it, so that no
+    override in `kind` runs.
+    """
     constructor, arguments, state, items, pairs = content
     value = construct(base, kind, *arguments) if constructor is kind else constructor(*arguments)
     if state is not None and hasattr(base, "__setstate__"):
@@ -295,6 +324,10 @@ def build_reduced(base: Any, kind: type, *content: Any) -> Any:
 
 
 def pickle_adapter(base: type, needs_trial: bool) -> Adapter:
+    """Adapt a type through the pickle protocol.
+
+    With `needs_trial`, a value counts as rebuildable only if a trial copy has the same state.
+    """
     read = partial(read_reduced, base)
     build = partial(build_reduced, base)
     return Adapter(NATIVE, read, build, needs_trial=needs_trial, is_reduced=True)

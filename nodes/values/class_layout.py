@@ -35,15 +35,17 @@ POINTER = calcsize("P")
 
 @dataclass(frozen=True, slots=True)
 class ClassLayout:
+    """Where the instances of the class `kind` keep their state, and how they are frozen."""
+
     kind: Any
     base: Any  # the nearest base class that is written in C
-    adapter: Adapter
+    adapter: Adapter  # reads and rebuilds the state of that base
     slots: dict[str, Any]  # descriptors, by their names in forms
     nullable: frozenset[str] = frozenset()  # slots that read as None while they are unset
     has_dict: bool = False
-    has_identity: bool = False
+    has_identity: bool = False  # whether sharing an instance differs from copying it
     is_frozen: bool = False  # has an identity, which programs rarely depend on
-    is_program: bool = False
+    is_program: bool = False  # instances are code, such as classes, and are held by name
     is_node: bool = False
 
 
@@ -60,6 +62,7 @@ def class_layout(kind: Any) -> ClassLayout:
     fields = exception_fields(base)
     slots = fields | python_slots(kind)
     has_dict = bool(kind.__dictoffset__)
+    # An immutable built-in, such as a date, is compared by value, so aliases of it do not matter.
     is_value = has_value_hash(base) and base is not memoryview
     is_value &= package(base) in NATIVE_VALUE_MODULES or issubclass(base, tuple)
     return ClassLayout(
@@ -101,6 +104,7 @@ def default_adapter(base: type) -> Adapter:
 
 def storage(kind: type) -> int:
     """Return the size of an instance without the pointers to its dict and weak references."""
+    # A variable-size object may keep its dict pointer after its items: a negative offset says so.
     has_trailing_dict = bool(kind.__itemsize__) and kind.__dictoffset__ == -POINTER
     pointers = (kind.__dictoffset__ > 0) + has_trailing_dict + (kind.__weakrefoffset__ > 0)
     return kind.__basicsize__ - POINTER * pointers

@@ -116,7 +116,10 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_copy(first: Any, second: Any) -> bool:
-    """Quickly test whether two values are the same state. True is certain; False is not."""
+    """Quickly test whether two values are the same state. True is certain; False is not.
+
+    It compares tuples and simple dataclasses part by part, which avoids encoding shared parts.
+    """
     if first is second:
         return True
     kind = type(first)
@@ -190,6 +193,7 @@ def attributes(value: Any) -> dict[str, Any]:
 def is_standard(definition: Any) -> bool:
     """Return whether a class, function or module belongs to the standard library."""
     name = definition.__name__ if isinstance(definition, ModuleType) else definition.__module__
+    # A class that was created dynamically claims one of these modules, but is not found in it.
     if name in ("types", "abc") and isinstance(definition, type):  # or was created dynamically
         return hasattr(sys.modules[name], definition.__name__)
     return str(name).partition(".")[0] in sys.stdlib_module_names
@@ -205,7 +209,11 @@ def _layout(kind: type) -> tuple[list[str], list[str]]:
 
 
 def _reference(value: Any) -> str:
-    """Encode an object by its address."""
+    """Encode an object by its address.
+
+    The text has the object's name, and a serial number between the characters 0 and 1. `canonical`
+    removes that part, which is valid only in this process.
+    """
     if id(value) not in _references:
         name = f"{type(value).__qualname__} object"
         origin = ""
@@ -357,7 +365,10 @@ def _instance_encoder(kind: Any) -> Encoder:
 
 
 def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
-    """Return a fast encoder for instances that hold exactly their fields."""
+    """Return a fast encoder for instances that hold exactly their fields.
+
+    `kind` is a frozen dataclass. `fallback` encodes an instance with extra or missing attributes.
+    """
     tag = _reference(kind)
     names = [field.name for field in fields(kind)]
     read = attrgetter(*names) if names else lambda _: ()
@@ -366,7 +377,7 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
     declared = {*names, *derived}
     has_dict = bool(kind.__dictoffset__)
     if has_dict and not slots and kind.__eq__ is not object.__eq__:
-        _dict_records.add(kind)
+        _dict_records.add(kind)  # lets `is_copy` compare instances by their __dict__
 
     def encode(value: Any) -> str:
         if has_dict and not declared.issuperset(value.__dict__):
@@ -381,7 +392,10 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
 
 
 def _acyclic(encode: Encoder, value: Any) -> str:
-    """Return `encode(value)`, or a back-reference if the value is already being encoded."""
+    """Return `encode(value)`, or a back-reference if the value is already being encoded.
+
+    The back-reference has the number of levels up to the earlier occurrence.
+    """
     ancestors = _ancestors.setdefault(get_ident(), [])
     if id(value) in ancestors:
         return f"{MUTABLE}^{len(ancestors) - ancestors.index(id(value))}"

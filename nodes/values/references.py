@@ -45,13 +45,19 @@ class FunctionCode:
 
 
 class References:
-    """Names the definitions that `roots` lead to, and others as they are met."""
+    """Gives code and constants names that are the same in every process.
+
+    A frozen state holds such an object as a *term*, usually (REFERENCE, name), and not as a copy.
+    The definitions that `roots` lead to are named first, and others as they are met. `_aliases`
+    replaces the names of the user's modules, which depend on how they were loaded. `local_names`
+    are those that mean nothing to another process.
+    """
 
     def __init__(self, roots: Iterable[object] = ()) -> None:
         self.objects: dict[str, Any] = {}  # by name
         self.terms: dict[int, Term] = {}  # of code, by address
         self.constants: dict[int, Term] = {}  # of data, by address
-        self.classes: dict[type, tuple[ClassLayout, str]] = {}
+        self.classes: dict[type, tuple[ClassLayout, str]] = {}  # the results of `describe`
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
@@ -64,7 +70,11 @@ class References:
             self._add_root(root)
 
     def add_constant(self, name: str, value: object, with_parts: bool = True) -> None:
-        """Hold a module-level object and its mutable parts by reference."""
+        """Hold a module-level object and its mutable parts by reference.
+
+        `name` is its dotted name. A part is named by its path from there. Without `with_parts`,
+        only the object itself is named.
+        """
         if module := self._user_module(name):
             name = name[len(module) + 1 :]
         queue = deque([(name, value)])
@@ -212,7 +222,11 @@ class References:
                 self._add_code(f"{module}:", item.__code__, item.__globals__)
 
     def _add_code(self, prefix: str, code: CodeType, namespace: dict[str, Any]) -> list[str]:
-        """Name a code object and those nested in it, and return the new names."""
+        """Name a code object and those nested in it, and return the new names.
+
+        Each name begins with `prefix`: "module:" for a library, "" for the user's code, or "?:" for
+        a local name. `namespace` is the code's globals.
+        """
         if (key := (id(code), id(namespace))) in self._codes:
             return []
         source = self._codes[key] = FunctionCode(code, namespace)
@@ -245,7 +259,11 @@ class References:
         return dotted
 
     def _find(self, name: str) -> Any:
-        """Look a name up in the imported modules. Return None if it is not there."""
+        """Look a name up in the imported modules. Return None if it is not there.
+
+        A name is "logger x", "module x", "module:qualname", or a bare qualified name from one of
+        the user's modules.
+        """
         if name.startswith(LOGGER):
             for module, alias in self._aliases.items():
                 name = name.replace(alias, module)
@@ -261,6 +279,7 @@ class References:
         for part in rest:
             item = getattr(item, "__dict__", {}).get(part)
             item = item.__func__ if isinstance(item, staticmethod | classmethod) else item
+        # Perhaps a built-in type that its module does not export. A name with "(" is that of code.
         if item is None and not rest and module in sys.stdlib_module_names and "(" not in first:
             return hidden_type(module, first)
         return item
@@ -285,13 +304,18 @@ def hidden_type(module: str, name: str) -> type | None:
 
 
 def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
-    """Return the parts of a constant, in an order that does not depend on the hash seed."""
+    """Return the parts of a constant, in an order that does not depend on the hash seed.
+
+    Each has a label: "[key]" or "[index]" for an item, "{key}" for a key or set member, and ".name"
+    for an attribute. `layout` says how to read instances of the value's class.
+    """
     parts: list[tuple[str, Any]] = []
     style = layout.adapter.style
     read = layout.adapter.read
     with suppress(Exception):  # a constant need not be readable
         content = [*read(value)] if read and style != OPAQUE else []
         if style == MAPPING:
+            # A mapping's content is its default factory, then keys and values in turn.
             pairs = zip(content[1::2], content[2::2], strict=True)
             parts += [(f"[{key_label(k)}]", v) for k, v in pairs if type(v) not in SCALARS]
         if style in (MAPPING, SET):
@@ -317,7 +341,11 @@ def key_label(key: object) -> str:
 
 
 def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:
-    """Yield a standard class's well-known instances, such as `dataclasses.MISSING`."""
+    """Yield a standard class's well-known instances, such as `dataclasses.MISSING`.
+
+    Each is a global of the class's module, and comes with its name, "module:name". Code may compare
+    it with `is`, so a state must refer to it and not copy it.
+    """
     kind = layout.kind
     module = str(kind.__module__)
     is_special = (layout.has_identity and module != "builtins") or kind.__name__ == "timezone"

@@ -40,11 +40,12 @@ class Schedule:
     """The iteration orders during one call. Equal sets have the same order."""
 
     choices: list[int] = field(default_factory=list)  # indices into the remaining members
-    rotation: int = 0
+    rotation: int = 0  # how many of the sorted members move from the front to the back
     is_reversed: bool = False
     widths: list[int] = field(default_factory=list)  # the number of options at each choice
+    # By the encoding of a set: the members in the order chosen so far, and the remaining ones.
     orders: dict[str, tuple[list[Any], list[Any]]] = field(default_factory=dict)
-    only_broadcasts: bool = True
+    only_broadcasts: bool = True  # whether each loop so far just sent one message per member
 
     def run(self, call: Callable[[], T]) -> T:
         """Return `call()`, with sets iterating in this schedule's order."""
@@ -55,13 +56,17 @@ class Schedule:
             SCHEDULE.reset(token)
 
     def iterate(self, key: str, members: list[Any]) -> Iterator[Any]:
-        """Yield the members of the set `key` in the scheduled order, recording each choice."""
+        """Yield the members of the set `key` in the scheduled order, recording each choice.
+
+        `key` is the set's encoding, and `members` is sorted. A member is chosen only when it is
+        first needed; another loop over an equal set repeats the choices.
+        """
         start = self.rotation % len(members)
         members = members[start:] + members[:start]
         chosen, rest = self.orders.setdefault(key, ([], members[:: -1 if self.is_reversed else 1]))
         for position in range(len(members)):
             if position == len(chosen):
-                if len(self.widths) == len(self.choices):
+                if len(self.widths) == len(self.choices):  # past the prescribed choices
                     self.choices.append(0)
                 self.widths.append(len(rest))
                 chosen.append(rest.pop(self.choices[len(self.widths) - 1] % len(rest)))
@@ -84,6 +89,7 @@ class SetView(frozenset[Any]):
     __slots__ = ()
 
     def __iter__(self) -> Iterator[Any]:
+        """Iterate in the schedule's order, or in sorted order if the caller cannot observe it."""
         schedule = SCHEDULE.get()
         members = [*frozenset.__iter__(self)]
         if schedule is None or len(members) < 2:
@@ -92,6 +98,7 @@ class SetView(frozenset[Any]):
         key = identity(self)
         members.sort(key=None if kinds in ({int}, {str}) else identity)
         usage = usage_in(sys._getframe(1))
+        # The caller is an expression such as `sorted(members)`, so one order is enough.
         if usage is Usage.AGGREGATE and all(map(is_totally_ordered, members)):
             return iter(members)
         schedule.only_broadcasts &= usage is Usage.BROADCAST
@@ -99,7 +106,13 @@ class SetView(frozenset[Any]):
 
 
 def is_totally_ordered(value: Any) -> bool:
-    """Return False where sorting may tie (sets, a custom `__lt__`) or a sum may round."""
+    """Return whether `value` is safe as a set member that goes to `sorted`, `min` or `sum`.
+
+    Safe means that the result cannot depend on the set's iteration order. That holds for strings,
+    integers, bytes and tuples of safe values. It also holds for None and for objects without `<`,
+    which cannot be sorted in any order. Other values may tie in a sort (sets, a custom `__lt__`),
+    or round differently in a sum (floats).
+    """
     kind: Any = type(value)
     if kind.__lt__ is tuple.__lt__:
         return all(map(is_totally_ordered, value))
@@ -128,7 +141,12 @@ encoders[SetView] = encoders[frozenset]
 
 
 def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
-    """Return `value` with each frozenset as a `target`. No constructor of the user's is called."""
+    """Return `value` with each frozenset as a `target`. No constructor of the user's is called.
+
+    `target` is frozenset or SetView. Containers and objects that hold sets are copied. A cyclic
+    value, or one that compares by address, is returned as it is. `is_node` marks `value` as a node,
+    which is copied even then.
+    """
     kind: Any = type(value)
     if kind in SCALARS:
         return value
@@ -138,7 +156,7 @@ def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
         if SET not in encoding or is_cyclic or kind.__eq__ is object.__eq__:
             return value
         if kind is frozenset or kind is SetView:
-            if encoding.count(SET) == 1:
+            if encoding.count(SET) == 1:  # no sets inside this one
                 return target(value)
             return target([convert_sets(part, target) for part in frozenset.__iter__(value)])
         if kind is tuple or kind is list:
@@ -183,20 +201,22 @@ def try_orders(
     """
     first = Schedule()
     results = [first.run(call)]
-    if not first.widths:
+    if not first.widths:  # no order had to be chosen
         return Orders(results, True)
+    # With one or two choices, trying every order is no dearer than the two probes.
     if is_broadcast and first.only_broadcasts and len(first.widths) > 2:
         probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
         results += [probe.run(call) for probe in probes]
         if all(probe.only_broadcasts for probe in probes) and is_broadcast(results):
             return Orders(results, True)
     schedule = first.successor()
-    size = max(first.widths, default=0)
+    size = max(first.widths, default=0)  # of the largest set that was iterated
     for _ in range(max(MAX_ORDERS, size)):
         if schedule is None:
             return Orders(results, True)
         results.append(schedule.run(call))
         schedule = schedule.successor()
+    # Too many orders: add each rotation, forwards and backwards, so that each member leads once.
     for rotation in range(size):
         results += [Schedule([], rotation, flag).run(call) for flag in (False, True)]
     return Orders(results, False)
@@ -211,7 +231,10 @@ def order_error(where: object, reason: str) -> ModelError:
 def call_order_free(
     where: str, function: Callable[[Any], T], value: Any, key: Callable[[T], Hashable]
 ) -> T:
-    """Return `function(value)`. Raises ModelError if the result's `key` depends on set order."""
+    """Return `function(value)`, after trying it under the iteration orders of the sets in `value`.
+
+    Raises ModelError, naming the call `where`, if `key(result)` differs between the orders.
+    """
     if SET not in identity(value):
         return function(value)
     call = partial(function, convert_sets(value, SetView))

@@ -18,7 +18,12 @@ MAX_PERMUTED = 4  # a larger set is iterated in each rotation, and reversed
 
 
 class SetOrders:
-    """The iteration orders chosen during one call. An unchanged set keeps its order."""
+    """The iteration orders chosen during one call. An unchanged set keeps its order.
+
+    `pick(n)` makes a nondeterministic choice below n. `unguarded(f, *args)` calls `f` without the
+    purity guards, which would otherwise see it read source files. `effects` supplies a sort key
+    that is the same in every process.
+    """
 
     def __init__(
         self, effects: Effects, pick: Callable[[int], int], unguarded: Callable[..., Any]
@@ -31,7 +36,12 @@ class SetOrders:
         self.is_sampled = False  # whether some orders of a large set were left out
 
     def iterate(self, source: Any, members: list[Any], caller: FrameType | None) -> Iterator[Any]:
-        """Return an iterator over `members`, the content of the set `source`."""
+        """Return an iterator over `members`, the content of the set `source`.
+
+        `caller` is the frame that iterates, if known. No order is chosen if it cannot observe one,
+        as in `sorted(source)`. A set of more than MAX_PERMUTED members gets only a sample of its
+        orders.
+        """
         kinds = {*map(type, members)}
         members.sort(key=None if kinds in ({int}, {str}) else self.effects.sort_key)
         if caller is not None and self.unguarded(is_order_free, caller, members):
@@ -51,7 +61,11 @@ class SetOrders:
         return members[::-1] if start == len(members) else members[start:] + members[:start]
 
     def in_chosen_order(self, source: Any, chosen: list[Any], rest: list[Any]) -> Iterator[Any]:
-        """Choose each member only when it is needed, so that taking one costs n runs, not n!."""
+        """Choose each member only when it is needed, so that taking one costs n runs, not n!.
+
+        `chosen` has the members of the set `source` whose order is fixed, and `rest` has the
+        others. Both lists are shared by all loops over that set.
+        """
         size = len(chosen) + len(rest)
         for position in range(size):
             if position == len(chosen):

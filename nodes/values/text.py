@@ -56,6 +56,7 @@ def paths(form: Form, references: References) -> dict[str, str]:
     """
     printer = FormPrinter(form, references)
     for path, term in printer.walk():
+        # A link is (LINK, record number). The walk meets each object first by its shortest path.
         if is_link(term) and printer.is_expanded(term):
             printer.homes[term[1]] = path
     return {path.removeprefix("."): text for path, text in printer.leaves("", form[0], 0)}
@@ -86,7 +87,14 @@ def printable(text: str) -> str:
 
 
 class FormPrinter:
-    """Formats the terms of one form; `forms.py` describes their structure."""
+    """Formats the parts of one *form*: a frozen object graph, stored as (root, *records).
+
+    A record is (style, class name, content, attribute names, attribute values). The content of a
+    sequence is its maximum length, then the items. That of a mapping is its default factory, then
+    keys and values in turn. A *term* is a plain value, a record, or a tagged tuple such as (LINK,
+    record number), (TUPLE, terms) or (REFERENCE, name). `references` resolves the names. The *home*
+    of a shared object is the one path under which its parts are listed.
+    """
 
     def __init__(self, form: Form, references: References) -> None:
         self.form = form

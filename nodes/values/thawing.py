@@ -68,7 +68,16 @@ def thaw(
 
 
 class Thawer:
-    """The rebuilding of one form. The module's docstring describes the passes."""
+    """Rebuilds the objects of one *form*: a frozen object graph, stored as (root, *records).
+
+    A record is (style, class name, content, attribute names, attribute values). Its parts are
+    *terms*: plain values, records, or tagged tuples such as (LINK, record number). `sets` maps the
+    set types to the subclasses to create in their place.
+
+    Mutable objects are created empty and filled later, which allows cycles. The others are UNBUILT
+    until their content exists. The first pass leaves a *gap* wherever it would need an incomplete
+    object, and the second pass completes the records that had gaps.
+    """
 
     def __init__(self, form: Form, references: References, sets: Mapping[type, type]) -> None:
         self.root = form[0]
@@ -253,6 +262,10 @@ def rehash(tables: list[HashTable]) -> None:
 
 
 def is_intact(table: Any, layout: ClassLayout, content: list[Any]) -> bool:
-    """Return whether a dict or set has all its intended keys, each under its present hash."""
+    """Return whether a dict or set has all its intended keys, each under its present hash.
+
+    `content` has a set's members, or a dict's default factory followed by keys and values in turn.
+    `layout.base` is the table's built-in type.
+    """
     size = len(content) if layout.adapter.style == SET else len(content) // 2
     return layout.base.__len__(table) == size and has_current_hashes(layout.base, table)

@@ -72,7 +72,16 @@ def run_freezer(
 
 
 class Freezer:
-    """One traversal. With `outer` traversals, it computes the sort key of a member of a set."""
+    """Turns an object graph into its *form*: the tuple (root, *records), free of addresses.
+
+    An object with an identity gets a numbered *record*: (style, class name, content, attribute
+    names, attribute values). A *term* stands for one value: a plain value (an atom), an inline
+    record, or a tagged tuple such as (LINK, record number). `references` names code and constants.
+    A `layout` says how to read the instances of a class, and `name` is that class's name.
+
+    A set's members are sorted by their forms. Each is computed by a nested Freezer, whose `outer`
+    are the traversals that it is part of.
+    """
 
     def __init__(
         self, references: References, options: FreezeOptions, outer: tuple[Freezer, ...] = ()
@@ -85,8 +94,8 @@ class Freezer:
         self.postponed: deque[int] = deque()  # the numbers of containers whose keys need sorting
         self.instance_dicts: list[int] = []  # the address of each object's `__dict__`
         self.unreadable: list[tuple[Record, str]] = []  # with the reason
-        self.depth = 0
-        self.copies = 0
+        self.depth = 0  # of the terms being nested
+        self.copies = 0  # of frozen objects, written inline in an unordered form
         self.needs_trial = False  # see `Adapter`
         # What the traversal has found; see `Frozen`.
         self.is_thawable = True
@@ -145,6 +154,7 @@ class Freezer:
             self.holds_node = True
         if not layout.has_identity:
             return references.constants.get(address) or self.inline(value, layout, name)
+        # Equal frozen objects may be shared or not. An unordered form hides that by copying them.
         if layout.is_frozen:
             self.has_order = True
             if self.options.unordered and self.copies < MAX_COPIES:
@@ -198,6 +208,7 @@ class Freezer:
             return self.unreadable_record(layout.kind, name, error)
         if parts is not None:
             content = self.content(value, layout, parts)
+            # The variables of an unfinished generator or coroutine serve as its attributes.
             if layout.base in FRAMES and content:
                 attributes = dict(sorted(getattr(value, FRAMES[layout.base]).f_locals.items()))
         if not attributes:
@@ -286,7 +297,10 @@ class Freezer:
         )
 
     def order(self, keys: Any) -> list[int]:
-        """Return the positions of a container's keys in an order that is free of hash values."""
+        """Return the positions of a container's keys in an order that is free of hash values.
+
+        Returns [] for objects nested too deeply in other sets; the caller then stores only a count.
+        """
         kinds = set(map(type, keys))
         if kinds == {str} or kinds == {int}:
             ranks = keys
@@ -304,6 +318,7 @@ class Freezer:
         ranks = [form_bytes(freezer.run(key)) for freezer, key in zip(freezers, keys, strict=True)]
         if self.outer or len(set(ranks)) == len(ranks):
             return ranks
+        # Break ties by what each key shares with the members of this and the other unsorted sets.
         containers = [self.objects[number] for number in self.postponed]
         groups = [keys, *([*layout.base.__iter__(value)] for value, layout, _ in containers)]
         return [

@@ -15,7 +15,11 @@ from .lasso import VISIT, Edge, FairRegion, Goal
 
 
 class ArrayRegion:
-    """The `inner_edges` of fair SCCs, converted to Python on demand. `classes` is per edge."""
+    """The edges inside fair SCCs of an array graph, converted to Python objects on demand.
+
+    `inner_edges` lists the indices of those edges. `classes` gives each edge's fairness class: the
+    group of steps that share one fairness obligation.
+    """
 
     def __init__(
         self, graph: EdgeArrays, fairness: Fairness, classes: Integers, inner_edges: Integers
@@ -54,8 +58,13 @@ class ArrayRegion:
         return frozenset([self._class[i] for i in indices if is_fair[self._step[i]]])
 
     def path_to(self, start: int, goal: Goal, wanted: Mask) -> tuple[Edge, ...]:
-        """Return the same path as `lasso.path_to`, searching a whole level at a time."""
+        """Return a shortest path from `start`, inside its SCC, whose last edge meets `goal`.
+
+        This is `lasso.path_to`, searching a whole level at a time. `wanted` marks the states of
+        which the cycle must visit one.
+        """
         graph = self.graph
+        # The rank of an unreached state. It exceeds the position of any edge.
         unseen = len(self.inside)
         level = np.array([start])
         # By state: the position of the first edge that reaches it, among those of its level. Taking
@@ -82,7 +91,12 @@ class ArrayRegion:
         return tuple(map(self.edge, reversed(path)))
 
     def meets(self, edges: Integers, goal: Goal, wanted: Mask) -> Mask:
-        """Return a mask of the `edges` that meet the goal, as `Goal.is_met` defines it."""
+        """Return a mask of the `edges` that discharge one of the goal's fairness obligations.
+
+        An edge does so if it takes a class in `goal.pending` or `goal.lost`, or leads to a state in
+        which a class in `goal.pending` is disabled. The pseudo class VISIT is discharged by
+        reaching a `wanted` state. With no obligation left, the edge must lead to `goal.end`.
+        """
         graph = self.graph
         targets = self.graph.target[edges]
         if not goal.pending and not goal.lost:

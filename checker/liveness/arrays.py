@@ -32,7 +32,11 @@ CLASS_BITS = 32  # a state or an SCC shares one integer with a fairness class
 
 
 class ArrayGraph(ExploredGraph):
-    """States as `rows` of indices into `values`, and every enabled step as an edge."""
+    """States as `rows` of indices into `values`, and every enabled step as an edge.
+
+    A set of states is a boolean mask. A fairness class is a group of steps that share one fairness
+    obligation, such as the deliveries on one channel.
+    """
 
     def __init__(
         self,
@@ -43,6 +47,11 @@ class ArrayGraph(ExploredGraph):
         depth: Callable[[int], int],
         path: Callable[[int], Path],
     ) -> None:
+        """Find the terminal states, in which no fair step is enabled, and the SCCs with a cycle.
+
+        `depth` returns a state's distance from the initial states. `path` returns a shortest way
+        there, as the index of an initial state and the steps.
+        """
         self.model = model
         self.fairness = Fairness(model)
         self.values = values
@@ -79,7 +88,12 @@ class ArrayGraph(ExploredGraph):
         return bool(states[state])
 
     def shortest_paths(self, sources: Mask, among: Mask, bound: int) -> ShortestPaths:
-        """Search breadth first; each source joins the frontier at its own depth."""
+        """Find the shortest paths from an initial state through `sources`, then within `among`.
+
+        Return each state's path length, which is UNREACHED from `bound` on, and a function that
+        gives its previous state and step. The search is breadth first; each source joins the
+        frontier at its own depth.
+        """
         graph = self.edges
         waiting = np.flatnonzero(sources)
         is_open = np.append(among & ~sources, False)  # the extra entry is for targets outside
@@ -113,7 +127,11 @@ class ArrayGraph(ExploredGraph):
         return by_step[self.edges.step]
 
     def label(self, source: Integers, edges: Integers) -> Integers:
-        """Return the fairness classes of `edges`, computing those that are still unknown."""
+        """Return the fairness classes of `edges`, computing those that are still unknown.
+
+        `source[i]` is the state that `edges[i]` leaves. The unknown classes are computed in one
+        batch per step.
+        """
         missing = np.flatnonzero(self.classes[edges] == UNLABELLED)
         steps = self.edges.step[edges[missing]]
         order = np.argsort(steps, kind="stable")
@@ -126,6 +144,7 @@ class ArrayGraph(ExploredGraph):
         """Return a step's fairness class in each of `states`, computed once per distinct input."""
         step = self.model.steps[index]
         rows = self.rows.take(states, 0)
+        # A step that takes from a channel without reading it sees only the first message.
         if (channel := step.footprint.takes) is not None and channel not in step.footprint.reads:
             rows[:, channel] = self.merge_by_head(rows[:, channel])
         first, group = group_rows(rows, [*self.fairness.dynamic[index]])
@@ -143,7 +162,11 @@ class ArrayGraph(ExploredGraph):
         return table[channels]
 
     def fair_region(self, among: Mask, wanted: Mask, internal: bool = False) -> FairRegion:
-        """Refine the graph's SCCs until `apply_fairness` removes nothing from them."""
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment. Unfair edges are removed and the SCCs
+        recomputed until `apply_fairness` removes nothing.
+        """
         graph = self.edges
         scc_ids = self.scc_ids
         goals = np.flatnonzero(wanted & self.cyclic)
@@ -175,9 +198,11 @@ class ArrayGraph(ExploredGraph):
     def apply_fairness(
         self, scc_ids: Integers, source: Integers, edges: Integers
     ) -> tuple[Integers, Integers, Mask]:
-        """Given the edges within some SCCs, return the sources and edges of the weakly fair SCCs.
+        """Keep only the edges of the weakly fair SCCs; return their sources, indices and a mask.
 
-        The mask is false for the losses of messages that their SCC never delivers.
+        `edges` lie within SCCs, `source` gives the state that each leaves, and `scc_ids` each
+        state's SCC. An SCC is weakly fair if it takes every class that is enabled in all its
+        states. The mask is false for the losses of messages that their SCC never delivers.
         """
         fair = self.is_fair[self.edges.step[edges]]
         taken = distinct(pairs(scc_ids[source[fair]], self.label(source[fair], edges[fair])))
@@ -193,7 +218,11 @@ class ArrayGraph(ExploredGraph):
         return source, edges, kept
 
     def always_enabled(self, scc_ids: Integers, states: Integers) -> Integers:
-        """Return the `pairs` of an SCC and a class that is enabled in all of its `states`."""
+        """Return each SCC with each fairness class that is enabled in all of its `states`.
+
+        `scc_ids` gives each state's SCC. An entry packs both numbers: the SCC above the low
+        CLASS_BITS bits, and the class in them.
+        """
         source, edges = self.edges.leaving(states)
         fair = self.is_fair[self.edges.step[edges]]
         by_state = distinct(pairs(source[fair], self.label(source[fair], edges[fair])))

@@ -55,6 +55,8 @@ class EdgeArrays:
 
     def cyclic_sccs(self) -> Integers:
         """Return the SCC id of each state and of the target `count`; -1 if it is on no cycle."""
+        # Trimming first discards states that cannot be on a cycle. The last entry of `alive` is the
+        # target `count`, which stands for all states outside the graph.
         block = scc.AdjacencyBlock(0, self.degree, self.target.view(np.uint32))
         none = np.empty(0, np.int64)
         alive = np.append(np.ones(self.count, np.uint8), np.uint8(0))

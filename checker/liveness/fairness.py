@@ -18,7 +18,10 @@ NO_CLASS = -1
 
 
 class Fairness:
-    """The role of each step of a model. Classes are numbered from 0.
+    """The role of each step of a model in fairness.
+
+    A fairness class is a numbered group of steps that share one obligation: if the class stays
+    enabled, one of its steps must be taken.
 
     By step: `static` is its class, unless it is in `dynamic`; `is_fair` says that it is weakly
     fair; `is_loss` that it is a fair loss; `is_internal` that it is not the environment's.
@@ -54,6 +57,7 @@ class Fairness:
         """
         classify = self.model.steps[index].fairness_class
         assert classify is not None
+        # These classes are numbered after the static ones, in the order of first use.
         return self.class_ids.setdefault(classify(context), len(self.static) + len(self.class_ids))
 
     def edge(self, step: int, target: int, class_id: int) -> Edge:

@@ -77,6 +77,7 @@ def cyclic_sccs(
             continue
         low[root] = 0
         stack.append(root)
+        # The call stack: a state, its position in `stack`, its successors, and those not yet tried.
         calls = [(root, 0, targets := successors(root), iter(targets))]
         while calls:
             state, position, targets, remaining = calls[-1]
@@ -120,7 +121,11 @@ class Search(Protocol):
 
 
 class ListGraph(ExploredGraph):
-    """The given `states` of a search, as Python sets."""
+    """The given fully expanded `states` of a search, with sets of states as Python sets.
+
+    A fairness class is a group of steps that share one fairness obligation, such as the deliveries
+    on one channel.
+    """
 
     def __init__(self, search: Search, states: Collection[int]) -> None:
         self.search = search
@@ -131,6 +136,8 @@ class ListGraph(ExploredGraph):
         self.count = len(search.states)
         out, steps, targets = search.graph.out, search.graph.steps, search.graph.targets
         fair = {index for index, step in enumerate(self.model.steps) if step.kind.is_fair}
+        # An execution may end where no fair step is enabled. The edges of state s are at the
+        # indices from out[s] up to out[s + 1].
         self.terminal = frozenset(s for s in states if fair.isdisjoint(steps[out[s] : out[s + 1]]))
         alive = search.graph.trim(states)
         self.sccs = cyclic_sccs(alive, lambda s: targets[out[s] : out[s + 1]] if s in alive else ())
@@ -154,7 +161,12 @@ class ListGraph(ExploredGraph):
     def shortest_paths(
         self, sources: frozenset[int], among: frozenset[int], bound: int
     ) -> ShortestPaths:
-        """Search breadth first; each source joins the frontier at its own depth."""
+        """Find the shortest paths from an initial state through `sources`, then within `among`.
+
+        Return each state's path length, which is UNREACHED from `bound` on, and a function that
+        gives its previous state and step. The search is breadth first; each source joins the
+        frontier at its own depth.
+        """
         length = [UNREACHED] * self.count
         parents: dict[int, int] = {}
         waiting = sorted(sources, reverse=True)
@@ -180,7 +192,11 @@ class ListGraph(ExploredGraph):
         return length, parent
 
     def classifier(self, index: int) -> Callable[[int], int]:
-        """Return a memoized function from a state to the fairness class of a step enabled in it."""
+        """Return a memoized function from a state to the fairness class of a step enabled in it.
+
+        `index` is the step. Its class is either constant, or cached by the values of the slots that
+        decide it.
+        """
         fairness = self.fairness
         search = self.search
         rows = self.search.states
@@ -213,7 +229,11 @@ class ListGraph(ExploredGraph):
     def fair_region(
         self, among: frozenset[int], wanted: frozenset[int], internal: bool = False
     ) -> FairRegion:
-        """Refine the graph's SCCs until `apply_fairness` removes nothing from them."""
+        """Return the maximal fair SCCs within `among` that contain a `wanted` state.
+
+        With `internal`, they use no step of the environment. Unfair edges are removed and the rest
+        is split into SCCs again, until `apply_fairness` removes nothing.
+        """
         allowed = [is_internal or not internal for is_internal in self.fairness.is_internal]
         fair: list[frozenset[int]] = []
         inside: dict[int, list[tuple[int, int]]] = {}  # by state: the edges within its fair SCC
@@ -244,7 +264,8 @@ class ListGraph(ExploredGraph):
     def apply_fairness(self, scc: frozenset[int], edges: list[Transition]) -> list[Transition]:
         """Return an SCC's edges without the losses of messages that it never delivers.
 
-        The result is empty if the SCC is not weakly fair.
+        The result is empty if the SCC is not weakly fair, that is, if it never takes a class that
+        is enabled in all its states.
         """
         is_fair = self.fairness.is_fair
         is_loss = self.fairness.is_loss

@@ -28,17 +28,27 @@ class Edge(NamedTuple):
 
 
 class Goal(NamedTuple):
-    """Meet any one fairness obligation or, with none left, reach the state `end`."""
+    """What the next part of a fair cycle must achieve: any one obligation, or else `end`.
+
+    A fairness class is a group of steps that share one obligation. A class in `pending` has been
+    enabled in every state of the cycle so far, and never taken. A class in `lost` delivers a
+    message that the cycle has lost. `end` is the state in which the cycle began.
+    """
 
     pending: frozenset[int]  # classes to take or to disable
     lost: set[int]  # classes to take
     end: int
 
     def is_met(self, region: FairRegion, edge: Edge) -> bool:
-        """Return whether the edge takes or disables a class or, with none left, reaches `end`."""
+        """Return whether `edge` discharges an obligation or, with none left, closes the cycle.
+
+        `edge.taken` is the class of its step. `region.pending` gives the classes that are enabled
+        in a state.
+        """
         if not self.pending and not self.lost:
             return edge.target == self.end
         is_taken = edge.taken in self.pending or edge.taken in self.lost
+        # Weak fairness also excuses a pending class once it is disabled. Fair loss does not.
         return is_taken or not self.pending <= region.pending(edge.target)
 
 
@@ -72,10 +82,13 @@ class WorkLimitExceeded(Exception):
 def shortest_lasso(
     region: FairRegion, distance: Callable[[int], int], bound: float = inf
 ) -> Lasso | None:
-    """Return the shortest lasso, or None if it is known that none is shorter than `bound`.
+    """Return the shortest fair lasso, or None if it is known that none is shorter than `bound`.
 
-    `distance` is the length of the stem to a state, and each SCC must be sorted by it.
-    Ties go to the nearest start.
+    A lasso is a stem from an initial state, then a cycle. `distance` is the length of the stem to a
+    state, and each SCC of `region` must be sorted by it. Ties go to the nearest start.
+
+    A greedy cycle gives the first candidate, which an exact search then improves. If that is too
+    costly, or finds a cycle that breaks fair loss, `lower_bound` may be below the length.
     """
     starts = [(distance(scc[0]), scc[0]) for scc in region.sccs]
     if not starts or min(starts)[0] + 1 >= bound:
@@ -90,6 +103,7 @@ def shortest_lasso(
         for scc, (depth, start) in zip(region.sccs, starts, strict=True)
         if depth + 1 < bound
     }
+    # Preparing this many states would take too large a share of the work limit.
     if sum(map(len, near.values())) > MAX_WORK // 4:
         return best
     search = CycleSearch(region)
@@ -124,6 +138,7 @@ def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
     """Return a fair cycle through `start`, always meeting the nearest fairness obligation next."""
     cycle = list[Edge]()
     state = start
+    # The fairness classes (groups of steps) enabled in every state so far, and not yet taken.
     pending = region.pending(start)
     while not cycle or state != start or pending or undelivered(cycle):
         for edge in path_to(region, state, Goal(pending, undelivered(cycle), start)):
@@ -138,6 +153,7 @@ def path_to(region: FairRegion, start: int, goal: Goal) -> tuple[Edge, ...]:
     parents: dict[int, tuple[int, Edge]] = {}
     queue = deque([start])
     while True:
+        # A large search is faster on arrays, so it starts again there.
         if len(parents) > MAX_SCALAR_STATES and region.vectorized_path is not None:
             return region.vectorized_path(start, goal, region.wanted)
         state = queue.popleft()
@@ -159,7 +175,12 @@ def unwind(parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
 
 
 class CycleSearch:
-    """Shortest weakly fair cycles among the states that have not been tried as a start."""
+    """Shortest weakly fair cycles among the states that have not been tried as a start.
+
+    A fairness class is a group of steps that share one obligation. A cycle is weakly fair if it
+    takes each class that is enabled in all its states. By state, `edges` holds the outgoing edges
+    and `pending` the enabled classes. `work` measures the effort of all searches, against MAX_WORK.
+    """
 
     def __init__(self, region: FairRegion) -> None:
         self.region = region
@@ -210,7 +231,12 @@ class CycleSearch:
                         stack.append(neighbour)
 
     def shortest_cycle(self, start: int, bound: float) -> tuple[Edge, ...]:
-        """Return the shortest cycle through `start` if it is shorter than `bound`, else ()."""
+        """Return the shortest weakly fair cycle through `start`, or () if none is below `bound`.
+
+        The search is breadth first. Its nodes pair a state with the open obligations: the classes
+        that were enabled all along the path, and never taken. The cycle is complete when it returns
+        to `start` with none open. Raises WorkLimitExceeded.
+        """
         parents: dict[tuple[int, frozenset[int]], tuple[tuple[int, frozenset[int]], Edge]] = {}
         # By state: the pending sets with which it was reached. A superset of one cannot do better.
         seen = {start: [self.pending[start]]}
@@ -221,12 +247,14 @@ class CycleSearch:
             for node in layer:
                 state, obligations = node
                 for edge in self.edges[state]:
+                    # `remove` deletes a state, but not the edges that lead to it.
                     if (target := edge.target) not in self.edges:
                         continue
                     pending = (obligations & self.pending[target]) - {edge.taken}
                     if target == start and not pending:
                         return (*unwind(parents, node), edge)
                     earlier = seen.setdefault(target, [])
+                    # One unit for the edge, and one for every 16 of the subset tests below.
                     self.work += 1 + len(earlier) // 16
                     if not any(known <= pending for known in earlier):
                         earlier.append(pending)

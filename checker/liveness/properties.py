@@ -110,6 +110,7 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
             refutation = Refutation(graph).fails_forever(prop)
         elif prop.kind is PropertyKind.LEADS_TO:
             refutation = Refutation(graph)
+            # The predicates alternate: a premise, then its goal.
             premises, goals = prop.predicates[::2], prop.predicates[1::2]
             for premise, goal in zip(premises, goals, strict=True):
                 refutation.misses_goal(premise, goal)
@@ -132,6 +133,7 @@ def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> boo
     end = FIRST_BLOCK_STATES
     while first < graph.count:
         block = graph.between(first, end)
+        # `^` removes the failing states from the block, which leaves those that satisfy p.
         if any(graph.members(block ^ graph.failing(p, block)) for p in predicates):
             return True
         first, end = end, 4 * end
@@ -152,7 +154,11 @@ class Refutation:
         return UNREACHED if self.best is None else self.best.length
 
     def never_terminates(self) -> Refutation:
-        """Look for a fair cycle without environment steps, which refutes termination."""
+        """Look for a fair cycle without environment steps, which refutes termination.
+
+        The cycle must visit a state in which a fair step is enabled. Returns `self`, with any
+        counterexample in `best`.
+        """
         graph = self.graph
         active = graph.states ^ graph.terminal
         region = graph.fair_region(graph.states, active, internal=True)
@@ -162,7 +168,11 @@ class Refutation:
         return self
 
     def fails_forever(self, prop: Property) -> Refutation:
-        """Refute ◇□P by a terminal state or a fair cycle in which P is false."""
+        """Refute "eventually always P" by a terminal state or a fair cycle in which P is false.
+
+        P is the conjunction of the property's predicates. Returns `self`, with any counterexample
+        in `best`.
+        """
         graph = self.graph
         recurrent = graph.terminal | graph.cyclic
         failing = graph.between(0, 0)  # the empty set
@@ -176,12 +186,14 @@ class Refutation:
     def misses_goal(self, premise: Predicate, goal: Predicate) -> None:
         """Refute `premise` leads to `goal` by a terminal state or a fair cycle without the goal."""
         graph = self.graph
+        # The states without the goal in which an execution can end or cycle.
         stuck = graph.failing(goal, graph.terminal | graph.cyclic)
         region = graph.fair_region(stuck, stuck)
         ends = graph.members(stuck & graph.terminal)
         if not region.sccs and not ends:
             return
         bound = self.bound
+        # Only states at a depth below `bound` can give a shorter counterexample.
         near = graph.between(0, bisect_left(range(graph.count), bound, key=graph.depth))
         waiting = graph.failing(goal, near)
         triggered = waiting ^ graph.failing(premise, waiting)  # the premise without the goal
@@ -194,11 +206,16 @@ class Refutation:
         self.add_lasso(replace(region, sccs=inside), triggered)
 
     def add_lasso(self, region: FairRegion, wanted: States, stems: Stems | None = None) -> None:
-        """Consider the shortest lasso whose cycle visits a `wanted` state."""
+        """Consider the shortest lasso whose cycle visits a `wanted` state.
+
+        A lasso is a stem, then a fair cycle in `region`. `stems` supplies the stems; by default
+        they are the shortest paths from an initial state.
+        """
         graph = self.graph
 
         @cache
         def pending(state: int) -> frozenset[int]:
+            """Add the visit as one more fairness obligation, which a `wanted` state discharges."""
             classes = region.pending(state)
             return classes if graph.contains(wanted, state) else classes | {VISIT}
 

@@ -22,6 +22,7 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
         return {}
     repeats = [step.kind in (StepKind.PROTOCOL, StepKind.MAY) for step in search.model.steps]
 
+    # A negative target marks a pruned step, which has no successor.
     def edges(state: int) -> list[tuple[int, int]]:
         return [(step, to) for step, to in search.graph.edges(state) if repeats[step] and to >= 0]
 
@@ -33,6 +34,7 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
         return next(filter(None, results), None)
 
     def counterexamples(prop: Property) -> Iterator[Counterexample]:
+        """Yield paths to a failing quiescent state, or through a step that changes the result."""
         for state in sorted(scc_of):
             before = evaluate(prop, state)
             if prop.kind is PropertyKind.RECURRENT:

@@ -20,7 +20,11 @@ ALTERNATIVES: dict[str, Any] = {
 
 
 def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
-    """Yield replacements for the network's keywords, likeliest first. Some may not compile."""
+    """Yield replacements for the network's keywords, likeliest first. Some may not compile.
+
+    Each changes one assumption under which logs were rejected: no timing, then one more fault of a
+    kind, then the values in ALTERNATIVES. ALL means no limit.
+    """
     if network.latency is not None:
         yield {"latency": None}
         yield {"latency": None, "early": ALL}  # without time, a peer timer waits for its channels

@@ -90,11 +90,21 @@ class Visit:
 
 
 class Frontier:
-    """Iterates over the distinct pairs of log positions and model state, best first."""
+    """Iterates over the distinct pairs of log positions and model state, best first.
+
+    A `Visit` is a node of the search tree, and its `cursor` is such a pair. A visit tries its steps
+    in three stages: those that the next log lines name, unlogged steps that must happen, and
+    faults.
+    """
 
     max_stride = 100  # steps per visit
 
     def __init__(self, search: LogSearch, is_greedy: bool = False, limit: float = inf) -> None:
+        """Start with an empty queue.
+
+        `is_greedy` assumes that local steps of different nodes commute, which is faster but may
+        miss an execution. The search gives up after `limit` visits that match no further line.
+        """
         self.search = search
         self.is_greedy = is_greedy
         self.limit = min(limit, search.max_stalled_states)
@@ -115,7 +125,11 @@ class Frontier:
         return True
 
     def push(self, visit: Visit, stage: Stage) -> None:
-        """Queue a stage of the visit: the most lines first, then the fewest faults."""
+        """Queue a stage of the visit: the most lines first, then the fewest faults.
+
+        Handler calls that no log records (`visit.assumed`) count against the lines, since they
+        could go on forever.
+        """
         progress = visit.cursor.matched - visit.assumed // ASSUMED_STEPS_PER_LINE
         faults = visit.faults + (stage is Stage.FAULT)
         heappush(self.queue, (-progress, faults, next(self.order), stage, visit))
@@ -146,7 +160,11 @@ class Frontier:
         return len(self.seen) > known
 
     def expand(self, visit: Visit, stage: Stage, faults: int) -> None:
-        """Queue the successors of one stage, and the visit itself for the next stage."""
+        """Queue the successors of one stage, and the visit itself for the next stage.
+
+        `faults` counts the faults on the path to those successors. If a persistent set is known,
+        only its steps need trying, and the later stages are skipped.
+        """
         search = self.search
         matches = self.persistent_set(visit.cursor) if stage is Stage.LOGGED else None
         if matches is None:
@@ -167,6 +185,7 @@ class Frontier:
                 assumed=0 if match.lines else visit.assumed + is_assumed,
             )
             search.advance(child.cursor, match)
+            # In a long log, save memory by merging the steps that have no alternative.
             if len(matches) == 1 and child.cursor.matched > max(self.most_lines, LONG_LOG_LINES):
                 self.take_forced_steps(child)
             self.push(child, Stage.LOGGED)
@@ -193,7 +212,13 @@ class Frontier:
 
 
 class LogSearch(StepSelector):
-    """Finds the execution that matches the logs best."""
+    """Finds the execution of the model that matches the nodes' logs best.
+
+    A `cursor` is a position in every log with the model's state there. A `Visit` is a node of the
+    search tree. A step is *pending* if it is fair and would change the state, so that an execution
+    cannot end before it. `has_fault_model` says that the network has crashes, disconnects,
+    partitions, tcp or time, which logs do not record.
+    """
 
     max_stalled_states = MAX_STALLED_STATES
     deadline = inf  # a monotonic() time
@@ -211,7 +236,12 @@ class LogSearch(StepSelector):
         return all(log.ended for log in self.logs.values())
 
     def best_match(self) -> LogMatch:
-        """Return an execution that matches all lines, or else the most. Raises FileError."""
+        """Return an execution that matches all lines, or else the most. Raises FileError.
+
+        A greedy pass, which assumes that local steps commute, comes first. An exact pass follows if
+        that leaves lines unmatched, or steps pending that faults could explain. A timed model has
+        only the exact pass, since no step commutes with a tick.
+        """
         if self.is_timed:
             return self.explore(Frontier(self))
         limit = MAX_GREEDY_STATES if self.has_fault_model else inf
@@ -244,6 +274,7 @@ class LogSearch(StepSelector):
                 if gain > 0 or (gain == 0 and self.raises(visit.cursor)):
                     best = visit
             return self.completion(visit, frontier, visits)
+        # A monitor raised in the latest step. The execution ends just before that step.
         except MonitorFailure as failure:
             assert frontier.latest is not None
             self.exception = failure.args[0]
@@ -252,7 +283,11 @@ class LogSearch(StepSelector):
             return replace(match, steps=path, last=state_after(self.model, match.initial, path))
 
     def rejection(self, best: Visit, gave_up: bool) -> LogMatch:
-        """Return the incomplete match that ends at `best`, with the reasons why it ends."""
+        """Return the incomplete match that ends at `best`, with the reasons why it ends.
+
+        `gave_up` says that a limit stopped the search. `divergence` is the furthest line at which a
+        node handled the model's event with other effects.
+        """
         cursor = best.cursor
         divergence = self.divergence
         if divergence and divergence.line != self.next_line(cursor, divergence.node):
@@ -261,11 +296,19 @@ class LogSearch(StepSelector):
         return replace(best.to_match(is_complete=False), gave_up=gave_up, mismatches=mismatches)
 
     def completion(self, first: Visit, frontier: Frontier, visits: Iterator[Visit]) -> LogMatch:
-        """Return a match of all lines that leaves no step pending, or else `first`."""
+        """Given a visit that matches all lines, look for one in which the execution may also end.
+
+        `first` is that visit. `visits` is the running iterator of `frontier`, and supplies further
+        candidates. If each of the next MAX_FINISHING_STATES leaves a step pending or a line
+        unmatched, return the match of `first` with its pending steps listed.
+        """
+        # Take the enabled steps that no log could record, such as those of nodes without a log.
         first = self.settle(first, frontier)
         match = first.to_match(is_complete=True)
         if self.is_finished(first.cursor):
             return match
+        # If no fault can explain the pending steps, drop the queued alternatives. Go on only from
+        # the latest visit, without faults or unlogged handler calls.
         if not self.may_finish(match.last):
             frontier.queue.clear()
             frontier.may_speculate = False
@@ -277,7 +320,11 @@ class LogSearch(StepSelector):
         return replace(match, pending=self.next_events(match.last))
 
     def settle(self, visit: Visit, frontier: Frontier) -> Visit:
-        """Return the visit after the enabled node steps that no log could record."""
+        """Return the visit after the enabled node steps that no log could record.
+
+        They are repeated until none changes the state. The new visit becomes `frontier.latest`, so
+        that it is blamed if a monitor raises.
+        """
         if not self.unlogged_node_steps or self.raises(visit.cursor):
             return visit
         cursor = copy_cursor(visit.cursor)
@@ -330,6 +377,7 @@ class LogSearch(StepSelector):
     def raising_step(self, state: State) -> int | None:
         """Return a step that raises the exception with which the logs end, if there is one."""
         if self.exception is not None:
+            # Memory addresses in the text differ between processes, so they are ignored.
             logged = ADDRESS.sub("", self.exception)
             for index in range(len(self.model.steps)):
                 error = self.outcome(index, state)
@@ -349,6 +397,7 @@ class LogSearch(StepSelector):
             # A message that stays on its channel after delivery need not arrive again.
             if number == self.tick or not step.needs_effect
         ]
+        # In a scenario, which declares quiescence, only the listed moves must happen.
         required_moves = [
             number
             for number, step in enumerate(self.model.steps)
@@ -384,6 +433,7 @@ class LogSearch(StepSelector):
         waiting = {
             steps[n].serves for n in self.pending_steps(state) if steps[n].action == "timeout"
         }
+        # The nodes that can crash for good. A crash that has a `budget` argument does not count.
         mortal = {
             node for n, node in self.crash_steps.items() if "budget" not in dict(steps[n].arguments)
         }
@@ -395,7 +445,7 @@ class LogSearch(StepSelector):
         return self.have_logs_ended and not has_running_timer
 
     def next_events(self, state: State) -> tuple[str, ...]:
-        """Return the pending steps; if only time can pass, those that it enables."""
+        """Name the pending steps; if only time can pass, name those that it enables."""
         steps = self.model.steps
         pending = [*self.pending_steps(state)]
         while pending == [self.tick]:

@@ -23,7 +23,11 @@ from .matching import Cursor, Match, MonitorFailure
 def find_replacements(
     search: LogSearch, explanation: LogMatch, violated: Collection[str]
 ) -> tuple[dict[str, LogMatch], list[str]]:
-    """Return a matching execution that satisfies each property, and those left undecided."""
+    """Look for other executions that match the logs but satisfy the `violated` properties.
+
+    `explanation` is the matching execution that violates them. Return the executions found, by
+    property, and the properties for which the search gave up.
+    """
     replacements = {}
     undecided = []
     for prop in search.model.properties:
@@ -38,9 +42,11 @@ def find_replacements(
 
 
 def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
-    """Return whether the logged `changes` spell out the violation, which saves the search.
+    """Return whether the logs' `changes` alone prove that `prop` is violated, whatever the order.
 
-    They determine each state of a single node, and the last state of all nodes.
+    They determine each state of a single node, and the last state of all nodes. So they can refute
+    an invariant that reads one node, or an "eventually always" at the end of the run. `match` is an
+    execution that agrees with the logs.
     """
     slot = search.layout.slot
     known = known_initial_slots(search)  # the slots whose values the logs determine so far
@@ -62,6 +68,7 @@ def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
         step = search.try_step(cursor, number)
         assert isinstance(step, Match)
         recorded = {node for node, line in step.lines if "changes" in line.data}
+        # A node's state is unknown once one of its handlers runs without logging its changes.
         known -= {slot[node] for node, *_ in step.context.events if node not in recorded}
         search.advance(cursor, step)
     is_final = prop.kind is PropertyKind.EVENTUALLY_ALWAYS and is_whole_run(search, match)
@@ -75,6 +82,7 @@ def known_initial_slots(search: LogSearch) -> set[int]:
     for name in search.logs:
         states: list[Any] = [state[layout.slot[name]] for state in search.model.initial_states]
         has_fields = is_dataclass(states[0].node) or isinstance(states[0].node, Snapshot)
+        # A `noted` handler changes the node in other nodes' steps.
         if has_fields and len(set(states)) == 1 and not layout.has_handler(name, "noted"):
             slots.add(layout.slot[name])
     return slots
@@ -97,7 +105,11 @@ class SatisfyingFrontier(Frontier):
         self.visible_slots = {slot for predicate in prop.predicates for slot in predicate.reads}
 
     def key(self, visit: Visit) -> Hashable | None:
-        """Prune a visit that violates the property. Open obligations are part of the key."""
+        """Return what identifies a search node, or None to prune it if it violates the property.
+
+        `waiting` holds the `leads_to` premises whose goal is still due on this path. It is
+        inherited from the parent, and is part of the key.
+        """
         monitor = self.monitor
         monitor.findings.clear()
         inherited = visit.parent.waiting if visit.parent else None
@@ -106,10 +118,15 @@ class SatisfyingFrontier(Frontier):
         return None if monitor.findings else (super().key(visit), frozenset(monitor.waiting))
 
     def may_reorder(self, cursor: Cursor, match: Match) -> bool:
-        """Return whether the step is invisible to the property."""
+        """Return whether the step changes no slot that the property reads, so its order is free.
+
+        A property of quiescent states never allows that, since the order decides which states are
+        quiescent.
+        """
         changed = {self.search.model.steps[match.step].footprint.takes, *match.context.sent}
         for slot, value in match.context.items():
             before = cursor.state[slot]
+            # Of a node's slot, compare only the node object, not its links or timers.
             if getattr(value, "node", value) != getattr(before, "node", before):
                 changed.add(slot)
         is_order_sensitive = self.prop.kind is PropertyKind.QUIESCENT

@@ -44,7 +44,11 @@ def add_marker(log: str) -> str:
 
 
 def append_log(path: Path, lines: bytes) -> None:
-    """Append to a log. A new one gets the marker, which is raised when later lines require it."""
+    """Append to a log, and keep the format marker in its first line up to date.
+
+    A new log gets the marker. If `lines` need the current format, an older marker is overwritten in
+    place.
+    """
     with path.open("ab") as file:
         file.write(lines if path.stat().st_size else add_marker(lines.decode()).encode())
     if path.is_file() and required_format(lines.decode()) == formats.LOG:

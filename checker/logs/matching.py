@@ -101,7 +101,12 @@ class Cursor:
 
 
 class Matcher:
-    """Matches steps against the next log lines of all nodes that take part in them."""
+    """Matches steps against the next log lines of all nodes that take part in them.
+
+    A `cursor` is a position in every log, with the model's state there. `logs` is keyed by node,
+    and `codec` encodes values as logs record them. The layout is a `World` for a scenario of the
+    published protocols.
+    """
 
     def __init__(
         self,
@@ -127,7 +132,11 @@ class Matcher:
             self.steps_by_key.setdefault(self.key(step), []).append(number)
 
     def key(self, step: Step) -> tuple[str, ...]:
-        """Return the key under which `candidate_steps` finds this step."""
+        """Return the key under which a log line finds this step: the logged event, then names.
+
+        It is (event, node) or (event, node, peer) for a step of one node, and ("move", actor,
+        published event) for any other. A node that notices a broken link logs "left".
+        """
         arguments = dict(step.arguments)
         if step.action == "notice":
             return "left", *[*arguments.values()][:2]
@@ -147,7 +156,12 @@ class Matcher:
         return has_heartbeats and step.serves == self.layout.slot[GROUND]
 
     def candidate_steps(self, node: str, line: LogLine) -> Iterable[int]:
-        """Return the steps that could have produced a node's log line."""
+        """Return the steps that could have produced a node's log line.
+
+        `steps_by_key` is keyed by (event, node), (event, node, peer) or ("move", actor, published
+        event). A "take" without a sender is an input from a move. Moves that name no actor are
+        candidates for every line that a move may produce.
+        """
         data = line.data
         find = self.steps_by_key.get
         match line.do:
@@ -174,13 +188,19 @@ class Matcher:
         return self.logs[node].line(*cursor.positions[node])
 
     def try_step(self, cursor: Cursor, number: int) -> Match | Mismatch | str:
-        """Return the step's match with the logs, the mismatch, or why the step is disabled."""
+        """Return the step's match with the logs, the mismatch, or why the step is disabled.
+
+        `number` is the step's index. It is executed in the cursor's state, and the line that each
+        participant would log is compared with that node's next line. The furthest line that has the
+        right event but other effects is kept in `divergence`.
+        """
         step = self.model.steps[number]
         state = cursor.state
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
             return "the step requires a quiescent network"
         if step.guards and (pruned := failed_guard(step, state)):
             return f"the step is disabled unless {pruned.guard}"
+        # Becomes the budget's slot and what remains of it after the step.
         budget = None
         if step.cost is not None:
             slot, claim = step.cost
@@ -238,7 +258,11 @@ class Matcher:
     def execute(
         self, number: int, head: Any, values: tuple[Any, ...]
     ) -> tuple[StepContext, tuple[ExpectedLine, ...]] | Disabled:
-        """Return the step's effects on the slot `values` and its expected log lines, memoized."""
+        """Return the step's effects on the slot `values` and its expected log lines, memoized.
+
+        `number` is the step's index. `head` is the message that it takes from a channel, if any.
+        `values` belong to the slots that it reads.
+        """
         key = self.make_key((number, head, *values))
         if key not in self.cache:
             step = self.model.steps[number]
@@ -255,9 +279,13 @@ class Matcher:
     def expected_lines(
         self, step: Step, context: StepContext, values: Mapping[int, Any]
     ) -> Iterator[ExpectedLine]:
-        """Yield the line that the step adds to each participant's log."""
+        """Yield the line that the step adds to each participant's log.
+
+        `context` holds the step's effects and handler calls, and `values` the slots before it.
+        """
         is_local = is_single_node_step(step) or step.action == "notice"
         is_cut = ("budget", "disconnects") in step.arguments
+        # Only a move has an actor, whose line names the move. A disconnect fault has none.
         actor = "" if is_local or is_cut else actor_of(step.action, step.arguments)
         for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
             slot = self.layout.slot[node]
@@ -283,6 +311,7 @@ class Matcher:
         sends = {}
         for slot, sent in context.sent.items():
             name = self.layout.names[slot]
+            # A channel's slot is named (sender, receiver). A `Removal` is not a message.
             is_channel = isinstance(name, tuple) and len(name) == 2
             if is_channel and name[0] == node:
                 messages = [self.codec.encode(m) for m in sent if not isinstance(m, Removal)]
@@ -295,6 +324,7 @@ class Matcher:
         sends: dict[str, list[Any]] = {}
         for sender, event, arguments in context.events:
             if sender == node and event == "discarded":
+                # The event's arguments are the receiver and the message.
                 sends.setdefault(arguments[0], []).append(self.codec.encode(arguments[1]))
         return sends
 
@@ -302,6 +332,8 @@ class Matcher:
         """Return how the logged sends or state differ from the model's, or None if they agree."""
         node = model.node
         if "sends" in line and not self.matches(line["sends"], model.sends):
+            # A log may also list empty sends, and those that the model discards on a dead
+            # connection.
             sends = {
                 to: messages
                 for to, messages in line["sends"].items()
@@ -351,6 +383,7 @@ class Matcher:
 
 
 def is_single_node_step(step: Step) -> bool:
+    """Return whether one node handles a message, a returned message, a timer or an action."""
     if step.action == "act":  # a function move may have the same name
         return "node" in dict(step.arguments)
     return step.action in SINGLE_NODE_ACTIONS

@@ -43,8 +43,10 @@ class NodeLog:
     """One node's log, with access by byte offset."""
 
     def __init__(self, path: Path, valid_names: Mapping[str, Collection[str]]) -> None:
+        """Open the log. `valid_names` gives the names that each key of a line may have as value."""
         self.path = path
         self.valid_names = valid_names  # by JSON key
+        # Set once an incomplete last line has been skipped.
         self.is_truncated = False
         self.text = read_utf8(path)
         # A log without an `end` event is a prefix of what the node did.
@@ -69,7 +71,11 @@ class NodeLog:
             line = self.next_line(line.next_offset, line.number)
 
     def next_line(self, offset: int, number: int) -> LogLine | None:
-        """Parse the next event, skipping blank lines and comments."""
+        """Parse the first event from byte `offset` on, skipping blank lines and comments.
+
+        `number` is the number of the line before that offset. Return None at the `end` event, at
+        the end of the file, or at a last line that was only partly written. Raises FileError.
+        """
         while offset < len(self.text):
             end = self.text.find(b"\n", offset)
             next_offset = len(self.text) if end < 0 else end + 1
@@ -119,6 +125,8 @@ class NodeLog:
                 )
             name = data[key]
             allowed = self.valid_names.get(key)
+            # A message that the environment injects has no sender. Messages and actions are
+            # arbitrary data; every other required key holds a name.
             is_injected = key == "from" and do == "take" and name is None
             if key in ("message", "action") or is_injected:
                 continue
@@ -180,7 +188,11 @@ def find_last_event(text: bytes | mmap.mmap) -> tuple[int, Mapping[str, Any]]:
 
 
 def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[str, NodeLog]:
-    """Return the logs in `folder`, by node. Raises FileError."""
+    """Return the logs in `folder`, by node. Raises FileError.
+
+    `valid_names` gives the names that each key of a line may have as its value. Those of the key
+    "by" are all the nodes.
+    """
     paths = sorted(path for path in folder.glob("*") if path.suffix.lower() == LOG_SUFFIX)
     if not paths:
         raise FileError(f"{folder}: no logs found; expected one NODE.ndjson per node")

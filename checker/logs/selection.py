@@ -35,7 +35,11 @@ class Stage(IntEnum):
 
 
 class StepSelector(Matcher):
-    """Yields the matching steps of each stage, and applies partial-order reduction."""
+    """Selects the model's steps to try at a `cursor`: a position in every log, with the state.
+
+    Steps are tried in stages: those that the next log lines name, unlogged steps that must happen,
+    and faults. Partial-order reduction skips orders of steps that commute.
+    """
 
     def __init__(
         self, model: Model, layout: NodeLayout, codec: LogCodec, logs: Mapping[str, NodeLog]
@@ -44,6 +48,7 @@ class StepSelector(Matcher):
         self.has_fault_model = any(isinstance(fault, UNLOGGED_FAULTS) for fault in layout.faults)
         self.is_tcp = any(isinstance(fault, Tcp) for fault in layout.faults)
         nodes = [node for node in layout.nodes if node not in layout.monitors]
+        # A node with a `returned` handler gets undelivered messages back.
         self.sees_losses = any(layout.has_handler(node, "returned") for node in nodes)
         # Notes, and timers that wait for an empty channel, make local steps depend on each other.
         self.are_nodes_independent = not isinstance(layout, World) and all(
@@ -59,6 +64,7 @@ class StepSelector(Matcher):
             if not self.is_redundant_loss(step):
                 is_fault = not step.kind.is_fair or step.action == "connection timeout"
                 self.stages[Stage.FAULT if is_fault else Stage.FAIR].append(number)
+        # By step index: the node that crashes, if it has a log.
         self.crash_steps = {
             number: node
             for number, step in enumerate(model.steps)
@@ -72,7 +78,12 @@ class StepSelector(Matcher):
         self.commuting_steps = {n for n, step in enumerate(model.steps) if self.commutes(step)}
 
     def commutes(self, step: Step) -> bool:
-        """Return whether a greedy search takes the step as soon as it matches."""
+        """Return whether a greedy search takes the step as soon as it matches.
+
+        That holds for a step of a single node. Without unlogged faults, it also holds for noticing
+        a broken link, and for a move that reads neither a channel nor the environment's state
+        (GROUND).
+        """
         if is_single_node_step(step):
             return True
         if self.has_fault_model:
@@ -82,7 +93,11 @@ class StepSelector(Matcher):
         return step.action == "notice" or links.isdisjoint(step.footprint.reads)
 
     def is_redundant_loss(self, step: Step) -> bool:
-        """Return whether the step loses a message that could as well be lost at the head."""
+        """Return whether the step loses a message that could as well be lost at the head.
+
+        The argument `way` numbers a step's further outcomes, here the losses of later messages.
+        Their timing matters only if a node has a `returned` handler.
+        """
         return step.action == "lose" and "way" in dict(step.arguments) and not self.sees_losses
 
     def next_lines(self, cursor: Cursor) -> list[tuple[str, LogLine]]:
@@ -106,6 +121,7 @@ class StepSelector(Matcher):
         return [match for match in matches if match.lines]
 
     def stage_matches(self, cursor: Cursor, stage: Stage) -> list[Match]:
+        """Return the steps of one stage that agree with the logs at `cursor`."""
         if stage is not Stage.LOGGED:
             return [*self.matching(cursor, self.stages[stage])]
         lines = self.next_lines(cursor)
@@ -138,7 +154,12 @@ class StepSelector(Matcher):
                     yield losses
 
     def is_independent(self, cursor: Cursor, node: str, line: LogLine) -> bool:
-        """Return whether a local step that matches the line gains nothing by waiting."""
+        """Return whether a local step that matches the line gains nothing by waiting.
+
+        `line` is the next one of `node`. Waiting may matter if the node has link requests queued
+        (the slot "wish"). For a delivery ("take") it may also matter if a partition can block the
+        channel or, over tcp, if an ended connection could be the source.
+        """
 
         def value(name: SlotName) -> object:
             return cursor.state[self.layout.slot[name]] if name in self.layout.slot else None
@@ -158,6 +179,7 @@ class StepSelector(Matcher):
 
     def mismatches(self, cursor: Cursor) -> list[tuple[str, LogLine, str]]:
         """Return why each node's next line matches no step, the most specific reason first."""
+        # The furthest line at which a node handled the model's event, but with other effects.
         divergence = self.divergence
         specific = [(divergence.node, divergence.line, divergence.reason)] if divergence else []
         vague = []

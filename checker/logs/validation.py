@@ -167,6 +167,7 @@ class ValidationResult:
         yield from self.property_lines()
 
     def property_lines(self) -> Iterator[str]:
+        """Yield a line for each property that is or may be violated, then any traceback."""
         for name in self.ambiguous:
             yield f"{name}: the logs fit executions with and without a violation"
         for name in self.undecided:
@@ -183,7 +184,11 @@ class ValidationResult:
 
 
 def validate_logs(system: System, folder: Path) -> ValidationResult:
-    """Validate the logs in `folder` against the system. Raises FileError."""
+    """Validate the logs in `folder` against the system. Raises FileError.
+
+    If they are no execution of it, the result names the first alternative assumption under which
+    they are.
+    """
     builder = system.builder()
     start_time = monotonic()
     result = builder.with_layout(
@@ -209,8 +214,14 @@ def fits(variant: System, folder: Path) -> bool:
 def validate_model(
     system: System, folder: Path, start_time: float, model: Model, layout: NodeLayout
 ) -> ValidationResult:
-    """Match the logs against one build of the model, and check the properties on the match."""
+    """Match the logs against one build of the model, and check the properties on the match.
+
+    `start_time` is the monotonic() time from which the timeout counts. Logs do not record faults,
+    so a property is `ambiguous` if only some matching executions violate it, and `undecided` if the
+    search for those gave up.
+    """
     search, explanation = match_logs(folder, start_time, model, layout)
+    # If a node handled an event with other effects than the model, cite the algorithm's lines.
     divergence = search.divergence
     if divergence is not None and explanation.mismatches:
         source = system.presenter.source_lines(model.steps[divergence.step], divergence.state)
@@ -263,7 +274,11 @@ def validate_model(
 def match_logs(
     folder: Path, start_time: float, model: Model, layout: NodeLayout, is_quick: bool = False
 ) -> tuple[LogSearch, LogMatch]:
-    """Search for the longest execution of `model` that matches the logs."""
+    """Search for the longest execution of `model` that matches the logs.
+
+    The timeout counts from `start_time` and grows with the logs. `is_quick` gives up after fewer
+    states without progress.
+    """
     logs = read_logs(folder, valid_names(layout))
     search = LogSearch(model, layout, log_codec(layout), logs)
     size = sum(len(log.text) for log in logs.values())

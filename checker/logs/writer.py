@@ -33,7 +33,11 @@ class LogWriter:
         self.format: str | None = None  # that the marker is known to cover
 
     def write(self, line: bytes) -> None:
-        """Hand a line to the operating system."""
+        """Hand a line to the operating system.
+
+        The first line, and one that may need a newer format, go through `append_log`, which writes
+        the format marker. An unbuffered write may be partial, hence the loop.
+        """
         if self.format != formats.LOG and (needed := required_format(line.decode())) != self.format:
             self.format = needed
             append_log(self.path, line)
@@ -50,6 +54,7 @@ class LogWriter:
         self.open(path)
 
     def close(self) -> None:
+        """Close the file, and mark the main log as complete with an `end` event."""
         self.file.close()
         append_log(self.main_path, END)
 

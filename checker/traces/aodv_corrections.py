@@ -54,7 +54,10 @@ def convert_routers(state: State, new_class: Callable[[Any], type]) -> State:
 
 
 def former_aodv_state(executed: TraceStep) -> State | None:
-    """Return the state that the step used to reach, or None if the correction cannot apply."""
+    """Return the state that the step used to reach, or None if the correction cannot apply.
+
+    The step is fired again with routers that behave as before a bug fix, to recognize old traces.
+    """
     if not any(map(is_router, executed.before)):
         return None
     try:

@@ -96,7 +96,11 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
 def step_record(
     presenter: Presenter, number: int, action: str, arguments: dict[str, str], message: Any
 ) -> dict[str, Any]:
-    """Return the JSON keys of a step that are known without executing it."""
+    """Return the JSON keys of a step that are known without executing it.
+
+    A step on a link has both ends in its argument `link`, as "a–b". Otherwise "from" is the acting
+    node. `message` is what the step consumes, or None.
+    """
     actor = next((arguments[key] for key in ACTOR_ARGUMENTS if key in arguments), None)
     ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
     record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": None}
@@ -126,6 +130,7 @@ def mermaid(trace: Trace) -> str:
     ]
     everyone = f"{ids[names[0]]},{ids[names[-1]]}"
     for step in trace.merged_steps:
+        # A merged step stands for `count` ticks, so this is the position before the first.
         if trace.loop_start == step.number - step.count:
             lines.append("loop forever")
         if (payload := presenter.transmitted(step)) is not None:
@@ -133,6 +138,7 @@ def mermaid(trace: Trace) -> str:
         else:
             over = ",".join(ids[name] for name in actors(step)) or everyone
             lines.append(f"Note over {over}: {step.number}. {escape_mermaid(str(step))}")
+        # Messages that a broken link or connection removes in this step get a crossed arrow.
         for message in messages:
             returns_at_once = message.fate == RETURNED and message.returned_at == message.ended_at
             if message.ended_at == step.number and (

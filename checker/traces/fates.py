@@ -59,6 +59,7 @@ class TrackedMessage:
     connection: int | None = None  # the receiver's number for it, over tcp
 
     def matches(self, queue: QueueKey, payload: Any) -> bool:
+        """Return whether this is `payload` in the queue (sender, receiver, connection number)."""
         return (self.sender, self.receiver, self.connection) == queue and is_same(
             self.payload, payload
         )
@@ -149,6 +150,7 @@ def track_messages(
                 candidates = [
                     m for m in in_flight if m.ended_at is None and m.matches(key, payload)
                 ]
+                # `number` is that of the tcp connection; None is a plain link.
                 if number is None:
                     message = candidates[0]
                     message.fate = DROPPED
@@ -163,6 +165,7 @@ def track_messages(
                 sent.append(TrackedMessage(u, v, payload, sent_at=now, connection=number))
                 if consumed and u != v and consumed.matches(key, payload):  # a duplicate
                     sent[-1].sent_at = consumed.sent_at
+        # Sends on a dead link or connection never enter a queue. `live` is empty without tcp.
         fate = CUT_OFF if slots.live else DROPPED
         sent += (
             TrackedMessage(*send, sent_at=now, ended_at=now, fate=fate)
@@ -195,6 +198,7 @@ def queue_changes(
 
 def discarded_sends(slots: LinkSlots, executed: ExecutedStep) -> Iterator[tuple[str, str, Any]]:
     """Yield (sender, receiver, message) for the sends that a dead link keeps out of the state."""
+    # Only tcp (`live`) and timed mode discard sends.
     if slots.live or model_tick(executed.model):
         for node, event, arguments in executed.events:
             if event == "discarded":
@@ -202,7 +206,11 @@ def discarded_sends(slots: LinkSlots, executed: ExecutedStep) -> Iterator[tuple[
 
 
 def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[TrackedMessage]) -> None:
-    """Update the messages that a step queues for their sender, or hands back to it."""
+    """Update the messages that a step queues for their sender, or hands back to it.
+
+    `slots.returns` maps each queue of undelivered messages to its channel. A dropped message that
+    enters one becomes RETURNED; `returned_at` is set when it leaves.
+    """
     before: Any = executed.before
     after: Any = executed.after
     for slot, channel in slots.returns.items():
@@ -248,7 +256,7 @@ def input_fate(executed: ExecutedStep) -> str:
 def first_unreturned(
     messages: list[TrackedMessage], channel: Channel, payload: Any, fate: str
 ) -> TrackedMessage | None:
-    """Return the first such message that its sender has not got back."""
+    """Return the first message with this channel, payload and fate that is not back yet."""
     for message in messages:
         same = (message.sender, message.receiver) == channel
         same &= is_same(payload, message.payload) or is_same(payload, message.content)

@@ -69,6 +69,7 @@ def is_one_way(step: TraceStep) -> bool:
 def connection_suffix(step: TraceStep) -> str:
     """Name the tcp connection on which a step delivers, if there is one."""
     key = LinkSlots.of(step.model).source_queue(step.step, step.before)
+    # The key is (sender, receiver, connection number); the number is None without tcp.
     if key is None or key[2] is None:
         return ""
     noun = "ended connection" if step.action == "deliver ended" else "connection"
@@ -78,7 +79,9 @@ def connection_suffix(step: TraceStep) -> str:
 def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the connections that a step opens, ends or closes, with each node's own numbers."""
     before, after = map(LinkSlots.of(step.model).connections, (step.before, step.after))
+    # An end is identified by its first three fields: node, peer and number.
     kept = {end[:3] for end in after}  # whether live or not
+    # The headline of a "notice" step already says that the connection has ended.
     verbs = {end: "closes" for end in before if end[:3] not in kept and step.action != "notice"}
     verbs |= {
         end: "opens" if end.is_live else "ends unnoticed" for end in after if end not in before
@@ -92,6 +95,7 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     slots = LinkSlots.of(step.model)
     show = step.presenter.format_message
     held = slots.held(step.after)
+    # `slots.live` is empty without tcp. A queue is (sender, receiver, connection number).
     for (u, v, number), removed, added in queue_changes(slots, step) if slots.live else ():
         if number is not None:
             suffix = f" on connection {number}"
@@ -99,6 +103,7 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
                 suffix += ", held by the partition"
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
             yield from (SlotChange(f"{u}→{v}", f"+ {show(m)}{suffix}") for m in added)
+    # The messages already in flight in a direction that this step blocks.
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[HELD]}") for m in messages)
@@ -108,7 +113,11 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def request_changes(slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
-    """Yield the changes of a queue of link requests, shown as `Close` and `Open`."""
+    """Yield the changes of a queue of link requests, shown as `Close` and `Open`.
+
+    A request lists the peers to close, those to open, and those to close afterwards. Each change
+    has the raw text for JSON and this wording for display.
+    """
 
     def show(request: Request) -> str:
         verbs = zip(("Close", "Open", "Close"), request, strict=False)
@@ -121,6 +130,7 @@ def request_changes(slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
     """Return when each timer of a node fires, in timed mode."""
     if (tick := model_tick(model)) is None:
+        # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
         return {}
     return {
         name: f"due in {format_microseconds(earliest * tick, latest * tick)}"
@@ -164,10 +174,13 @@ def format_fault_slot(label: str, value: Any) -> str | None:
     """Format a fault's budget or flag; None for any other slot."""
     kind = label.partition(" ")[0]
     if kind in ("(crashes)", "(partitions)", "(disconnects)"):
+        # Disconnects have one counter and crashes a tuple of them. Partitions have the counter,
+        # then the causes of the current partitions.
         budgets = [value] if kind == "(disconnects)" else value
         if kind == "(partitions)":
             budgets = value[:1]
         return f"remaining: {', '.join(map(str, budgets)).replace('inf', 'ALL')}"
+    # What remains are the flags of one direction, labelled "live a→b" or "blocked a→b".
     if "→" not in label or isinstance(value, tuple):
         return None
     live = "no connection" if value is None else f"connection {value}"

@@ -32,6 +32,7 @@ class LinkSlots:
     """Maps the positions in a state vector that describe links to their (from, to) pairs."""
 
     def __init__(self, labels: tuple[str, ...], nodes: tuple[str, ...]) -> None:
+        """Find the slots by their `labels`, such as "a→b" or "blocked a→b", for all `nodes`."""
         slots = {label: slot for slot, label in enumerate(labels)}
 
         def find(prefix: str) -> dict[int, Channel]:
@@ -46,6 +47,7 @@ class LinkSlots:
 
     @staticmethod
     def of(model: Model) -> LinkSlots:
+        """Return the link slots of a model, cached by its slot labels and node names."""
         labels = tuple(spec.name for spec in model.layout.slots)
         values = zip(labels, model.initial_states[0], strict=True)
         nodes = (n for n, v in values if isinstance(v, NodeState) or is_published_node(v))
@@ -70,11 +72,19 @@ class LinkSlots:
         return ended + [ConnectionEnd(v, u, number, is_live=True) for (u, v), number in numbers]
 
     def live_numbers(self, state: Sequence[Any]) -> dict[Channel, int]:
-        """Return the receiver's number for each direction of each live connection."""
+        """Return the receiver's number for each direction of each live connection.
+
+        The slot "live v→u" holds v's own number for its connection to u, or None. It is reversed
+        here, because v receives on the channel (u, v).
+        """
         return {(u, v): state[s] for s, (v, u) in self.live.items() if state[s] is not None}
 
     def queues(self, state: Sequence[Any]) -> dict[QueueKey, list[Any]]:
-        """Return the messages in flight, without their counters. Empty queues are omitted."""
+        """Return the messages in flight, without their counters. Empty queues are omitted.
+
+        The key is (sender, receiver, connection number), with None for the number without tcp.
+        Ended connections keep their unread messages. The counters are those of timed mode.
+        """
         numbers = self.live_numbers(state)
         queues: dict[QueueKey, Any] = {
             (*channel, connection.number): connection.messages
@@ -97,6 +107,7 @@ class LinkSlots:
 
     def is_blocked_delivery(self, step: Step, before: State) -> bool:
         """Return whether the step delivers in a direction that a partition blocks."""
+        # The key begins with the sender and the receiver.
         key = self.source_queue(step, before)
         return key is not None and step.action != "lose" and key[:2] in self.blocked(before)
 

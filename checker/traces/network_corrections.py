@@ -57,6 +57,7 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
         tuple(state),
         "a redial reopens the link; repeated requests and a crashed node's are dropped",
     )
+    # Function moves used to leave the budget unchanged.
     if step.cost is not None:
         budget, _ = step.cost
         state[budget] = executed.before[budget]

@@ -50,7 +50,11 @@ class NetworkRecording(Recording):
         return state_digest(state)
 
     def has_state(self, number: int, state: State) -> bool:
-        """Return whether `state` matches the digest after `number` steps, in any release's form."""
+        """Return whether `state` matches the digest after `number` steps, in any release's form.
+
+        A newer file also has `exact_digests`, which distinguish types; both digests must then
+        match. An older file may have hashed a text that was cached by equality.
+        """
         exact = self.inputs.get("exact_digests") or ()
         if number < len(exact):
             return exact[number] == exact_digest(state) and super().has_state(number, state)
@@ -139,6 +143,12 @@ def parse_object(location: str, line: str) -> dict[str, Any]:
 
 
 def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
+    """Validate the header line's `data`; `location` names the line in errors. Raises FileError.
+
+    "breach" is the violation, "set" the model's parameters, and "loop" the number of steps before
+    the cycle.
+    """
+
     def require(key: str, is_valid: bool) -> None:
         if not is_valid:
             actual = json.dumps(data.get(key))[:60]

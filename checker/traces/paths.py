@@ -38,7 +38,12 @@ def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
 
 
 def missing_parts(paths: Mapping[str, str], other: Mapping[str, str]) -> Iterator[str]:
-    """Yield the values that `other` lacks. A large object takes one line."""
+    """Yield the values that `other` lacks. A large object takes one line.
+
+    Both arguments map attribute paths to text. The missing paths are grouped by their outermost
+    prefix that is no container in `other`. An empty container is not missing if `other` has it
+    filled.
+    """
     containers = {prefix for path in other for prefix in prefixes(path)[:-1]}
     containers |= {path for path, text in other.items() if EMPTY.fullmatch(text)}
     groups: dict[str, list[str]] = {}

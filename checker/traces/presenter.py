@@ -89,11 +89,14 @@ class NodePresenter(Presenter):
             return None  # a monitor or a synchronous receiver raised
         if call.event == "receive" and call.arguments[0] != arguments["from"]:
             return None
+        # The handler's last argument is the message, timer or action. For frozen nodes without
+        # `describe`, the trace shows the whole call of a delivery or timeout instead.
         has_classes = any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in before)
         return call.arguments[-1] if has_classes or self.describe or step.action == "act" else None
 
     def message(self, step: Step, before: State) -> Any:
         """Return the message or timer that an enabled step consumes, or None."""
+        # The message comes from an ended tcp connection; `receive` gets (sender, message).
         if step.action == "deliver ended":
             return next(
                 args[1] for _, event, args in self.events(step, before) if event == "receive"
@@ -103,6 +106,7 @@ class NodePresenter(Presenter):
         fairness_key: Any = step.fairness_class and step.fairness_class(context)
         if fairness_key is None or fairness_key[2] is None:
             return payload(context.head)
+        # A `FlippedName` is a timer's name, marked for fairness only.
         return str(fairness_key[2]) if type(fairness_key[2]) is FlippedName else fairness_key[2]
 
     def events(self, step: Step, before: State) -> Sequence[Event]:
@@ -111,6 +115,7 @@ class NodePresenter(Presenter):
         return context.events
 
     def headline(self, step: TraceStep) -> str:
+        """Return the step as a sentence, such as "b receives PING from a"."""
         if (step.step.fairness_class or is_tick(step.step)) and (
             text := fault_text.fault_headline(step)
         ):
@@ -144,6 +149,7 @@ class NodePresenter(Presenter):
         of_nodes: list[SlotChange] = []
         others: list[SlotChange] = []
         for slot, spec in enumerate(step.model.layout.slots):
+            # Channels over tcp are left to `message_changes`, which names their connections.
             is_connection = links.channels.get(slot) in links.live.values()
             if isinstance(step.before[slot], NodeState):
                 of_nodes += self.slot_changes(step, slot, is_channel=False)
@@ -159,6 +165,7 @@ class NodePresenter(Presenter):
         old, new = step.before[slot], step.after[slot]
         is_source = spec.name == f"{arguments.get('from')}→{arguments.get('to')}"
         is_taken = is_source and step.action == "deliver" and not is_same(old, new)
+        # Ignore the countdowns that messages carry in timed mode.
         if type(old) is tuple and type(new) is tuple:
             old, new = tuple(map(payload, old)), tuple(map(payload, new))
         if isinstance(old, tuple) and (slot == step.step.footprint.takes or is_taken):
@@ -170,6 +177,7 @@ class NodePresenter(Presenter):
         show = self.format_message if is_channel else display_value
         if spec.name.startswith("(links of "):
             return fault_text.request_changes(name, old, new)
+        # Only a slot whose append function is `extend` keeps FIFO order.
         if isinstance(old, tuple) and spec.append is not extend:
             texts = diff_multiset(old, new, show)
         elif is_channel and self.describe:

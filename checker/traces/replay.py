@@ -36,7 +36,10 @@ class Execution:
 def execute_step(
     presenter: Presenter, model: Model, number: int, index: int, state: State
 ) -> TraceStep | Disabled:
-    """Fire `model.steps[index]`. An exception in a handler is recorded in the result."""
+    """Fire `model.steps[index]` in `state`, as step `number` of a trace.
+
+    An exception in a handler is recorded in the result.
+    """
     step = model.steps[index]
     traced = partial(TraceStep, presenter, model, number=number, index=index, before=state)
     try:
@@ -80,7 +83,11 @@ def build_trace(
 
 
 def with_violation(trace: Trace, name: str, loop: int | None, expected: Violation | None) -> Trace:
-    """Evaluate property `name` on the trace. Of several violations, `expected` is preferred."""
+    """Evaluate property `name` on the trace. Of several violations, `expected` is preferred.
+
+    Return the trace with that violation, or raise ReplayMismatch if it shows none. `loop` is the
+    number of steps before the cycle, or None for a finite trace.
+    """
     prop = next((prop for prop in trace.model.properties if prop.name == name), None)
     error = trace.steps[-1].error if trace.steps else None
     violations: list[Violation] | str
@@ -239,6 +246,7 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
         if not is_handler_failure(model, error):
             raise
         return f"it does not raise {summarize(error)}"
+    # A tick that changes nothing is not offered. Each text states the condition that is unmet.
     if is_tick(step) and after == state:
         return "a timer or message is counting down"
     return after.guard if isinstance(after, Disabled) else None
@@ -246,6 +254,8 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
 
 def path_in(model: Model, trace: Trace) -> Execution:
     """Return the trace's path in another build of its model, where indices may differ."""
+    # Builds that merge different dict orders number a handler's outcomes differently, so steps are
+    # then matched by their effects rather than their labels.
     if merged_nodes(model.initial_states[0]) != merged_nodes(trace.vectors[0]):
         with suppress(StopIteration):
             return path_by_content(model, trace)

@@ -109,6 +109,7 @@ class TraceStep:
 def with_times(steps: Iterable[TraceStep], start: float = 0.0) -> Iterator[TraceStep]:
     """Yield consecutive steps with their `time`, if the model is timed."""
     for step in steps:
+        # Rounding to microseconds keeps floating-point errors from adding up.
         start = round(start + step.count * tick_seconds(step.step), 6)
         yield replace(step, time=start) if model_tick(step.model) else step
 
@@ -347,7 +348,11 @@ class Presenter(ABC):
         return self.join(trace, [self.step_lines(step) for step in trace.merged_steps])
 
     def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
-        """Join the text of each step, and add the cycle marker and the conclusion."""
+        """Join the text of each step, and add the cycle marker and the conclusion.
+
+        `steps` has the lines of each of `trace.merged_steps`, in which one entry may stand for
+        `count` ticks.
+        """
         lines: list[str] = []
         for step, step_lines in zip(trace.merged_steps, steps, strict=True):
             if (position := step.number - step.count) == trace.loop_start:

@@ -108,7 +108,11 @@ class StateSpace(ABC, Generic[S]):
         return all(self.may_omit(node, step) for step in fair_steps)
 
     def fairness_class(self, node: S, index: int) -> Hashable:
-        """Return the fairness obligation that an enabled step discharges."""
+        """Return the fairness obligation that an enabled step discharges.
+
+        `node` is the state and `index` the step. Steps that share an obligation get the same
+        number. If a handler raises while it is computed, the step is its own class.
+        """
         if index not in self.fairness.dynamic:
             return self.fairness.static[index]
         if (node, index) not in self.fairness_classes:
@@ -170,7 +174,12 @@ def find_violations(
 def finite_violations(
     space: StateSpace[S], prop: Property, states: Sequence[S]
 ) -> list[Violation] | str:
-    """Return the violations that a finite execution shows, or why it cannot show any."""
+    """Return the violations that a finite execution shows, or why it cannot show any.
+
+    QUIESCENT, RUN and RECURRENT properties apply only if the last state is quiescent. Liveness
+    properties apply only if the execution may end there. The "violation" of a REACHABILITY property
+    is its witness.
+    """
     last = states[-1]
     kind = prop.kind
     if kind in (
@@ -242,7 +251,12 @@ def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S],
 
 
 def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:
-    """Return how a cycle breaks weak fairness or fair loss, or None if it is fair."""
+    """Return how a cycle breaks weak fairness or fair loss, or None if it is fair.
+
+    `steps[i]` is taken in `states[i]`. A fairness class is a group of steps that share one
+    obligation. Weak fairness requires taking each class that is enabled in every state. Fair loss
+    requires delivering each message that the cycle loses.
+    """
     fairness = space.fairness
     all_steps = space.model.steps
     edges = [*zip(steps, map(space.fairness_class, states, steps), strict=True)]
@@ -267,7 +281,11 @@ def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) 
 
 
 def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
-    """Return whether the violating end of an execution can recur, where `prop` requires that."""
+    """Return whether the violating end of an execution can recur, where `prop` requires that.
+
+    The search follows protocol steps and repeatable moves from the last state. It must return to
+    that state or, for STABILIZATION, to the one before, so that the last step repeats.
+    """
     if prop.kind not in RECURRENCE_KINDS:
         return True
     goal = states[-2 if prop.kind is PropertyKind.STABILIZATION else -1]

@@ -31,7 +31,11 @@ Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool]]
 
 
 def make_check(memo: PredicateMemo) -> Check:
-    """Return a predicate's `Check`, with which a row that is known to pass costs one lookup."""
+    """Return a predicate's `Check`, with which a row that is known to pass costs one lookup.
+
+    It has three parts: a function from a row of value ids to the ids that the predicate reads, the
+    set of those known to pass, and the full test, which adds to that set.
+    """
     project = projection(tuple(memo.predicate.observed))
     passed = set[Hashable]()
 
@@ -54,11 +58,16 @@ def written_slots(step: Step) -> frozenset[int | None]:
 
 
 class MemoizedSearch(MemoTables, reference.ReferenceSearch):
-    """A breadth-first search over rows of value ids."""
+    """A breadth-first search over rows: states in which each slot's value is replaced by an id.
+
+    States are numbered in the order of discovery. At a *milestone*, a given number of states, a
+    callback decides whether the search goes on or is handed over to another engine.
+    """
 
     def __init__(
         self, model: Model, max_states: int | None, max_depth: int | None, first: bool
     ) -> None:
+        """Set up the search. With `first`, it stops once a trace decides the check's outcome."""
         reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
         MemoTables.__init__(self, model)
         self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
@@ -79,6 +88,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             return super().explore(observe)
 
     def run(self, observe: Callable[[Progress], None] | None) -> None:
+        """Search to the end. A resumed search first completes the level in which a step raised."""
         self.constraint_checks = self.checks_by_step(self.model.constraints)
         self.index_invariants()
         if self.failed_state is not None:  # see `resumption.py`
@@ -121,15 +131,18 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         try:
             for step, after in self.transitions(row, self.quiescent[i] > 0):
                 target: int | None
+                # A guard has pruned the step.
                 if after is None:
                     target = PRUNED
                 else:
                     fired[step] += 1
                     if (target := lookup(after)) == i:
+                        # A self-loop. A step that needs an effect does not count as enabled here.
                         if not self.needs_effect[step]:
                             steps.append(step)
                             targets.append(i)
                         continue
+                    # Under symmetry, a renaming of the successor may be known.
                     if target is None and canonical is not None:
                         target = lookup(after := canonical(after))
                     if target is None:
@@ -151,6 +164,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """Add and check a successor, and return its id or PRUNED.
 
         The parent passed every check, so only those that the step affects are repeated.
+
+        `origin` is the parent's id, and `step` leads from it to `row`. PRUNED means that the row is
+        outside the state constraint.
         """
         for project, passed, fails in self.constraint_checks[step]:
             if project(row) not in passed and fails(row):
@@ -178,7 +194,11 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return i
 
     def pass_milestone(self) -> None:
-        """Set the next milestone or stop. With `first`, look for a lasso at the first one."""
+        """Ask the callback for the next milestone. Raises StopSearch to hand over or to finish.
+
+        A network's search that stops at its first violation also checks liveness once, at the first
+        milestone, on the states expanded so far.
+        """
         if self.seeks_early_lasso:
             self.seeks_early_lasso = False
             self.check_liveness(self.expanded_states())
@@ -217,6 +237,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         return self.busy_slots(self.states[i])
 
     def is_budget_spent(self, i: int) -> bool:
+        """Return whether the environment has used up its budget of moves in state i."""
         return bool(self.call(self.budget_spent, self.states[i]))
 
     def result(

@@ -35,6 +35,8 @@ def fastest_growing(tables: MemoTables) -> str:
     description = ""
     for slot, spec in enumerate(tables.model.layout.slots):
         is_queue = slot in queues or spec.name.startswith("(links of ")
+        # `parts` maps each field's values to the id at which they first appeared. Only every
+        # `stride`th value was sampled, so the count of recent ones is scaled up.
         parts, stride = values_by_part(tables, slot, is_queue)
         for name, values in parts.items():
             growth = stride * sum(value_id > recent for value_id in values.values()), len(values)

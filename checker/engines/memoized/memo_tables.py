@@ -140,7 +140,13 @@ def make_precondition(step: Step) -> Precondition | None:
 
 
 class MemoTables:
-    """A model's interned values and memoized transitions."""
+    """A model's interned values and memoized transitions.
+
+    A *row* is a state with each slot's value replaced by an id. An *action* is a group of steps,
+    one per outcome of a handler. Its *trigger* is the slot whose value alone can disable it. A
+    *case* is an action narrowed by that value, with a table of *reactions*: the outcomes' effects
+    on a row, keyed by the ids that the action reads.
+    """
 
     def __init__(self, model: Model) -> None:
         self.values: list[Value] = []
@@ -228,6 +234,8 @@ class MemoTables:
         engine's innermost loop, so it avoids calls.
         """
         cases = chain.from_iterable(map(getitem, self.cases, self.trigger_values(row)))
+        # `project` extracts the key of `table`. `takes` is the channel that the action consumes
+        # from, and `tail` the id of that channel without its first message.
         for action, is_conditional, footprint, project, table, takes, tail in cases:
             source = row  # with the step's cost deducted
             choice = 0
@@ -245,6 +253,8 @@ class MemoTables:
                         if (value := remaining[row[slot]]) is None:
                             continue
                         source = (*row[:slot], value, *row[slot + 1 :])
+                    # Two placeholder tables: the case exists only for its guards, or it depends on
+                    # a channel other than the trigger and is completed here.
                     if table is NEVER_ENABLED:
                         continue
                     if table is BY_CHANNEL:
@@ -288,6 +298,7 @@ class MemoTables:
             if case is not None:
                 cases.append(case)
             elif action.step.guards:  # which prune even a disabled step
+                # The key function `len` is a filler, and is never called.
                 cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))
         return tuple(cases)
 
@@ -303,16 +314,23 @@ class MemoTables:
             if slot == action.trigger and remaining[value_id] is None:
                 return None
         takes = footprint.takes
+        # The channel's value is not known yet, so `transitions` completes the case for each row.
         if takes is not None and takes != action.trigger:
             return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
         if takes is not None:
             return self.make_case(action, footprint, value_id)
+        # Without a channel, a case depends only on its footprint, which is item 2 of the tuple.
         if action.last_case is None or action.last_case[2] is not footprint:
             action.last_case = self.make_case(action, footprint, value_id)
         return action.last_case
 
     def make_case(self, action: MemoizedAction, footprint: Footprint, channel: int) -> Case | None:
-        """Return an action's case, or None if it takes from `channel` and that is empty."""
+        """Return an action's case, or None if the channel that it takes from is empty.
+
+        `channel` is the id of that channel's value, and is unused if it takes from none. `tail` is
+        the id of the rest after the first message. Cases with the same first message share their
+        table.
+        """
         takes = footprint.takes
         tail = 0
         if takes is None:
@@ -353,12 +371,17 @@ class MemoTables:
         table: Reactions,
         key: Hashable,
     ) -> tuple[Reaction, ...]:
-        """Evaluate an action's steps, then cache and return the effects of the enabled ones."""
+        """Run an action on `row`; cache its enabled steps' reactions as `table[key]`.
+
+        Return them too. An outcome that raises becomes the last reaction, whose append to slot 0
+        raises the exception when it is applied. Such a result is not cached.
+        """
         head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
         values = [self.values[row[slot]] for slot in footprint.reads]
         self.evaluated[action.first] += 1
         effects = action.group.evaluate(footprint, head, values)
         if len(effects) > 1:
+            # Raises BranchLimitExceeded if the model has fewer steps than outcomes.
             action.group.require_steps(len(effects))
         elif type(effects[0]) is Disabled:
             return table.setdefault(key, ())
@@ -376,7 +399,11 @@ class MemoTables:
         return result
 
     def make_reaction(self, choice: int, effect: Effect) -> Reaction:
-        """Translate the effect of an action's outcome number `choice` into value ids."""
+        """Translate the effect of an action's outcome number `choice` into value ids.
+
+        The result is `choice`, the overwritten slots with their new ids, and the slots that are
+        appended to, each with a map from its old id to the new one.
+        """
         changes = [(slot, self.intern(slot, value)) for slot, value in effect.writes]
         appends = []
         for slot, messages in effect.sends:

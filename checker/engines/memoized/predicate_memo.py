@@ -44,7 +44,9 @@ class ReadTracker:
 class PredicateMemo:
     """One predicate's results, keyed by the value classes of the slots in `columns`.
 
-    For a predicate that reads lazily, `columns` grows as evaluations read further slots.
+    A value class numbers the values of a slot that the predicate cannot tell apart. A `row` is a
+    state given by ids into `values`. For a predicate that reads lazily, slots move from `unread` to
+    `columns` as evaluations read them.
     """
 
     def __init__(self, memos: PredicateMemos, predicate: Predicate) -> None:

@@ -19,7 +19,11 @@ from .engine import MemoizedSearch
 
 
 def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
-    """Keep the search for the rebuilt model, if a branch limit has ended it."""
+    """Keep the search for the rebuilt model, if a branch limit has ended it.
+
+    A branch limit bounds the outcomes of one handler call. The search is stored in the hints that
+    outlive a rebuild. The steps already counted in the failed state are subtracted.
+    """
     model, i = search.model, search.failed_state
     if not isinstance(failed.cause, BranchLimitExceeded):
         return
@@ -36,7 +40,11 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
 def resume_or_start(
     model: Model, max_states: int | None, max_depth: int | None, first: bool
 ) -> MemoizedSearch:
-    """Return the suspended search if it had the same task, or else a new one."""
+    """Return the suspended search if it had the same task, or else a new one.
+
+    A search is suspended when its model has to be rebuilt with more steps. It can resume only if
+    its steps all exist in `model`, unambiguously and in the same order.
+    """
     search: MemoizedSearch | None = (model.hints.learned or {}).pop(MemoizedSearch, None)
     if (
         search is not None
@@ -44,6 +52,7 @@ def resume_or_start(
         and task(search.model) == task(model)
     ):
         indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
+        # By old step index: the new one, or -1 if the step is gone.
         moved = [indices.get((step.action, step.arguments), -1) for step in search.model.steps]
         if len(indices) == len(model.steps) and -1 not in moved and moved == sorted(moved):
             renumber_steps(search, model, moved)

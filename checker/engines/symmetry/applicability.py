@@ -29,7 +29,10 @@ def option_obstacle(engine: str, options: EngineOptions) -> str | None:
 
 
 def require_applicable(layout: NetworkLayout, selected: Collection[str]) -> None:
-    """Raise SymmetryUnavailable for liveness, or if a built-in step depends on name order."""
+    """Raise SymmetryUnavailable for liveness, or if a built-in step depends on name order.
+
+    `selected` names the properties to check; empty means all.
+    """
     net = layout.net
     if all(len(group) < 2 for group in net.symmetric):
         raise SymmetryUnavailable("no group has two nodes")

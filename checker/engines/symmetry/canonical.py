@@ -27,7 +27,12 @@ SIGNATURE_BITS = 48  # so that sums fit in a machine word
 
 
 class Symmetry:
-    """A network's permutation group, acting on value ids. An id also determines its slot."""
+    """The permutations of a network's interchangeable node names, acting on value ids.
+
+    An id stands for a (slot, value) pair in `values`. A *generator* swaps two adjacent names of a
+    group. A value's *orbit* is the set of all its renamings. A small group is enumerated. In a
+    large one, names are sorted by *signatures*: weights for the role that each plays in a value.
+    """
 
     def __init__(self, groups: Sequence[Sequence[str]], generators: Iterable[Automorphism]) -> None:
         self.generators = [*generators]
@@ -36,6 +41,7 @@ class Symmetry:
         later_names = [name for group in groups for name in group[1:]]
         # By name: the generator that swaps it with its predecessor, or -1 at the start of a group.
         self.swap_before = [later_names.index(n) if n in later_names else -1 for n in self.names]
+        # By generator and name: the index of the name that it becomes.
         self.name_images = [
             [self.names.index(each.swap(name)) for name in self.names] for each in self.generators
         ]
@@ -69,7 +75,12 @@ class Symmetry:
         return self.ids[key]
 
     def add_orbit(self, slot: int, value: Any) -> None:
-        """Intern a value and all its renamings, and tabulate how the group acts on them."""
+        """Give ids to a new value of `slot` and all its renamings, and extend the tables by id.
+
+        `swapped` gets each one's image under each generator. `permuted` gets its image under every
+        permutation if the group is enumerated; otherwise `signatures` gets its weights. The caller
+        holds the lock.
+        """
         first = len(self.values)
         ids = {(slot, identity(value)): first}
         orbit = [(slot, value)]
@@ -78,7 +89,9 @@ class Symmetry:
             require_small_orbit(len(orbit))
             targets = []
             for generator in self.generators:
+                # Renaming moves the value to another slot, such as that of the other node.
                 target, image = generator.slots[source], generator.value(source, member)
+                # An unseen image gets the next free id, that of the next entry of `orbit`.
                 targets.append(ids.setdefault((target, identity(image)), first + len(orbit)))
                 if len(ids) > len(orbit):  # the image is new
                     orbit.append((target, image))
@@ -92,14 +105,21 @@ class Symmetry:
         self.ids |= ids  # last, because `intern` reads it without the lock
 
     def all_images(self, value_id: int) -> list[int]:
-        """Return a value's image under each permutation, starting with the identity."""
+        """Return a value's image under each permutation, starting with the identity.
+
+        Each entry of `words` builds a permutation from an earlier one and a generator.
+        """
         images = [value_id]
         for earlier, generator in self.words:
             images.append(self.swapped[images[earlier]][generator])
         return images
 
     def add_signatures(self, orbit: range) -> None:
-        """Give each orbit of (value, name) pairs a random weight: the name's role in the value."""
+        """Give each orbit of (value, name) pairs a random weight: the name's role in the value.
+
+        `orbit` holds the new value ids. A weight spreads to every pair that swaps can reach, so it
+        does not depend on the naming. Zero means that a pair has none yet.
+        """
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
         for start in range(len(self.names)):
@@ -134,7 +154,11 @@ class Symmetry:
         return self.canonical([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def representatives(self, values: Sequence[Any]) -> Callable[[Row], Row]:
-        """Return a function from indices into `values` to the first such row of their orbit."""
+        """Return a function from indices into `values` to the first such row of their orbit.
+
+        A row is a state with one such index per slot. All renamings of a state map to whichever of
+        them was passed first.
+        """
         first_rows: dict[Row, Row] = {}
         translate = cache(lambda slot, index: self.intern(slot, values[index]))
 

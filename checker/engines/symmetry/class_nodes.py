@@ -18,7 +18,11 @@ from .structure import UNIFORM_HINT
 
 
 class SnapshotRenamer:
-    """Renames a form, then thaws and freezes it so that its sets are in canonical order again."""
+    """Swaps node names in a snapshot (a frozen mutable node) or a packet (a frozen message).
+
+    Both hold a *form*, the object encoded as nested tuples. The form is renamed, thawed into an
+    object, and frozen again, so that its sets are back in canonical order.
+    """
 
     def __init__(self, lowering: Lowering) -> None:
         self.nodes = lowering.nodes
@@ -45,6 +49,7 @@ class SnapshotRenamer:
         """Return the image of a packet, or of a snapshot as a state of the renamed node."""
         if not isinstance(value, MergedSnapshot):
             return self.nodes.packer.pack(self.thaw(swap, value.form))
+        # The variants differ only in the order of their dicts, so any one will do.
         state = value.variants[0]
         if not state.is_thawable:
             raise SymmetryUnavailable(
@@ -80,7 +85,11 @@ def rename_terms(swap: Swap, terms: tuple[Term, ...]) -> tuple[Term, ...]:
 
 
 def rename_term(swap: Swap, term: Term) -> Term:
-    """Rename the strings in a term, but not its tags, class names or attribute names."""
+    """Rename the strings in a term, but not its tags, class names or attribute names.
+
+    A term is part of a frozen object: a scalar, (TUPLE, items), the record of an object, or another
+    tagged tuple, which is left as it is.
+    """
     if type(term) is not tuple:
         return swap.names.get(term, term)
     if term[0] == TUPLE:

@@ -28,10 +28,18 @@ MoveCall = tuple[Callable[[Any], object], object]  # a function move, and its ar
 
 
 class SymmetricCompiler(NetworkCompiler):
-    """Builds the same steps as its base class. They raise ModelError at an asymmetry."""
+    """Builds the same steps as its base class, but they raise ModelError at an asymmetry.
+
+    Each new input of user code is also run with the symmetric node names swapped, and the results
+    are compared. `with_clocks()` first removes a state's timer clocks from that input.
+    """
 
     def prepare(self, objects: ObjectRenamer | None) -> None:
-        """Verify the network's structure. This must precede the first call of a handler."""
+        """Verify the network's structure. This must precede the first call of a handler.
+
+        `objects` renames the states and messages of class nodes; it is None if all nodes are
+        frozen. Swaps of adjacent names generate all permutations of a group.
+        """
         self.groups = [[name for name in self.nodes if name in g] for g in self.net.symmetric]
         swaps = [Swap(*pair, self.nodes, objects) for g in self.groups for pair in pairwise(g)]
         self.automorphisms = {swap: Automorphism(self, swap) for swap in swaps}
@@ -75,7 +83,10 @@ class Call(NamedTuple):
 
 
 class HandlerCheck(Equivariance):
-    """Compares sets of outcomes, disregarding any order of sends that nothing can observe."""
+    """Verifies that swapping two node names in a handler's input swaps them in its outcomes.
+
+    Outcomes are compared as sets, disregarding any order of sends that nothing can observe.
+    """
 
     def __init__(self, compiler: SymmetricCompiler) -> None:
         super().__init__([*compiler.automorphisms])
@@ -100,6 +111,11 @@ class HandlerCheck(Equivariance):
             return error
 
     def compare(self, swap: Swap, argument: Call, result: Any, image: Call, actual: Any) -> None:
+        """Raise ModelError unless `result`, renamed, equals `actual`.
+
+        `result` holds the outcomes of the call `argument`, and `actual` those of `image`, the same
+        call with the names swapped.
+        """
         if self.summary(image.node, result, swap) != self.summary(image.node, actual, unchanged):
             example = f"{argument} {outcomes_text(result)}, but {image} {outcomes_text(actual)}"
             raise asymmetry(swap, example)
@@ -121,6 +137,7 @@ class HandlerCheck(Equivariance):
         sends = rename(tuple(sends))
         compiler = self.compiler
         order = compiler.send_orders[node]
+        # A monitor can see how its notes interleave with observed sends, so that order is kept.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )
@@ -130,7 +147,10 @@ class HandlerCheck(Equivariance):
 
 
 class QueryCheck(Equivariance):
-    """Compares the timers or the actions of a node, in any order."""
+    """Verifies that swapping two node names in a state swaps them in its timers or actions.
+
+    `name` is "timers" or "actions", and `query` returns them for a state. Their order is ignored.
+    """
 
     def __init__(self, swaps: Sequence[Swap], name: str, query: Callable[[Any], Any]) -> None:
         super().__init__(swaps)
@@ -152,6 +172,11 @@ class QueryCheck(Equivariance):
     def compare(
         self, swap: Swap, argument: NodeState, result: Any, image: NodeState, actual: Any
     ) -> None:
+        """Raise ModelError unless `result`, renamed, equals `actual`.
+
+        `result` is the answer for the state `argument`, and `actual` that for the renamed state
+        `image`.
+        """
         if isinstance(result, HandlerError) or isinstance(actual, HandlerError):
             commutes = failure_key(result) == failure_key(actual)
         elif self.name == "timers":
@@ -178,6 +203,7 @@ class MoveCheck(Equivariance):
         return id(move), identity(value)
 
     def rename(self, swap: Swap, argument: MoveCall) -> MoveCall:
+        """Return the move's counterpart under the swap, with the renamed argument."""
         move, value = argument
         return self.compiler.automorphisms[swap].functions[id(move)], swap(value)
 
@@ -192,6 +218,11 @@ class MoveCheck(Equivariance):
         image: MoveCall,
         actual: Change | str,
     ) -> None:
+        """Raise ModelError unless `result`, renamed, equals `actual`.
+
+        `result` comes from the call `argument`, and `actual` from the renamed call `image`. A
+        string says why a move is disabled.
+        """
         if self.summary(swap(result)) != self.summary(actual):
             first, second = (f"{move_text(move)}({show(v)})" for move, v in (argument, image))
             example = f"the move {first} {result_text(result)}, but {second} {result_text(actual)}"
@@ -201,6 +232,7 @@ class MoveCheck(Equivariance):
         """Return a key for a move's change; None if the move is disabled, for whatever reason."""
         if isinstance(change, str):
             return None
+        # Only monitors and synchronous links can see the order of inputs to different nodes.
         if not (self.compiler.observers or self.compiler.policy.synchronous):
             change = replace(change, tells=FIFO.normalize(change.tells, False))
         return identity(change)

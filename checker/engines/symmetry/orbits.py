@@ -34,7 +34,11 @@ def require_small_orbit(size: int) -> None:
 
 
 class Equivariance(ABC):
-    """Checks f(swap(x)) == swap(f(x)) for all x in an orbit, which covers the whole group."""
+    """Checks f(swap(x)) == swap(f(x)) for each swap of two names and each x in an orbit.
+
+    An input's orbit is the set of all its renamings. The swaps generate the group, so this covers
+    every permutation.
+    """
 
     def __init__(self, swaps: Sequence[Swap]) -> None:
         self.swaps = swaps

@@ -28,10 +28,12 @@ Input = tuple[Scope, list[int]]  # with the ids of the observed values
 
 
 class PredicateCheck(Equivariance):
-    """Verifies one property, or the state constraint.
+    """Verifies that one property, or the state constraint, ignores swaps of symmetric names.
 
-    The conjunction of the predicates on one scope must agree with that on the scope's image.
-    `filler` supplies the values of slots that cannot affect the result.
+    A *scope* is the set of slots that a predicate reads. The conjunction of the predicates on one
+    scope must agree with that on the renamed scope. An input is a scope with the ids of its values.
+    A *class* numbers the values that the predicates cannot tell apart. `filler` supplies the values
+    of slots that cannot affect the result.
     """
 
     def __init__(
@@ -48,6 +50,7 @@ class PredicateCheck(Equivariance):
         self.name = name
         self.filler = filler
         self.by_scope: dict[Scope, list[Predicate]] = {}
+        # By slot: the functions that extract what predicates see of it. None is the whole value.
         self.projections: dict[Slot, set[Projection | None]] = {}
         for predicate in predicates:
             self.by_scope.setdefault(frozenset(predicate.reads), []).append(predicate)
@@ -65,7 +68,10 @@ class PredicateCheck(Equivariance):
         self.predicates = tuple(map(self.verifying, predicates))
 
     def observe_images(self) -> None:
-        """Close the set of observed slots under the group."""
+        """Add to `projections` every slot to which a swap maps an observed one.
+
+        If an earlier build found the classes too coarse, whole values are observed (`None`).
+        """
         slots = [*self.projections]
         for slot in slots:  # the list grows during the loop
             if WHOLE_VALUES + self.name in self.compiler.branch_limits:
@@ -111,7 +117,11 @@ class PredicateCheck(Equivariance):
         return self.classes[value_id]
 
     def classify_orbit(self, value_id: int) -> None:
-        """Classify a value's renamings. Requests a rebuild if a swap splits a class."""
+        """Classify a value's renamings. Requests a rebuild if a swap splits a class.
+
+        A class is split if a swap maps two of its members to different classes. The rebuilt model
+        then observes whole values; a branch limit carries that request.
+        """
         swapped = self.symmetry.swapped
         classes = dict[int, int]()
         stack = [value_id]
@@ -147,6 +157,7 @@ class PredicateCheck(Equivariance):
     def compare(
         self, swap: Swap, argument: Input, result: bool, image: Input, actual: bool
     ) -> None:
+        """Raise ModelError unless the input `argument` and its renaming `image` agree."""
         if result != actual:
             first, second = self.describe(argument[1]), self.describe(image[1])
             example = f"{self.name} has one result for {first}, and another for {second}"

@@ -23,7 +23,11 @@ if TYPE_CHECKING:
 def symmetric_compiler(
     lowering: Lowering | None, selected: Collection[str], *arguments: Any
 ) -> NetworkCompiler:
-    """Return a verifying `NetworkCompiler(*arguments)`. Raises ModelError, SymmetryUnavailable."""
+    """Return a verifying `NetworkCompiler(*arguments)`. Raises ModelError, SymmetryUnavailable.
+
+    `lowering` holds the frozen form of class nodes, and is None without them. `selected` names the
+    properties to check.
+    """
     compiler = SymmetricCompiler(*arguments)
     require_applicable(compiler, selected)
     if lowering is None:
@@ -57,7 +61,11 @@ def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
 
 
 def as_reduced(exploration: Exploration, model: Model) -> Exploration:
-    """Name the reduction in a result. A step has fired if one that may be its image has."""
+    """Mark a result as reduced by symmetry, and correct its list of steps that never fired.
+
+    The search visits one renaming of each state, so a step counts as fired if one that differs only
+    in symmetric names has.
+    """
     names = sorted(model.hints.symmetry.names, key=len, reverse=True)
     pattern = re.compile("|".join(map(re.escape, names)))
     unfired = {*exploration.unfired}

@@ -26,9 +26,11 @@ class Swap:
     def __init__(
         self, first: str, second: str, nodes: Collection[str], objects: ObjectRenamer | None
     ) -> None:
+        """`objects` renames the states and messages of class nodes; it is None without them."""
         self.names = {first: second, second: first}
         self.objects = objects
         self.rename_compound = memoize(self.rebuild)
+        # Whether node names can be recognized as whole words inside a timer's name.
         self.renames_words = all(name.isalnum() for name in nodes)  # else they could overlap
 
     def __str__(self) -> str:
@@ -70,7 +72,11 @@ class Swap:
         return value if base is None else self.rebuild_record(value, base)
 
     def rebuild_record(self, value: Any, base: Any) -> Any:
-        """Copy an instance of a user's class, without running its constructor."""
+        """Copy an instance of a user's class, without running its constructor.
+
+        Its attributes are renamed. `base` is tuple, frozenset or object; the items of the first two
+        are renamed as well. A plain object in which nothing changes is returned as it is.
+        """
         stored = attributes(value)
         parts = [*map(self, stored.values())]
         if base is not object:

@@ -29,6 +29,11 @@ class Automorphism:
     """A swap, applied to whole states. Raises ModelError unless it maps the network to itself."""
 
     def __init__(self, layout: NetworkLayout, swap: Swap) -> None:
+        """Match each link, move, crash counter, slot and initial state with its renamed one.
+
+        `moves`, `accounts` (the crash counters) and `slots` map an index to that of its image.
+        `origins` does so for the initial states to which restarted nodes return.
+        """
         self.layout = layout
         self.swap = swap
         self.functions: dict[int, Any] = {}  # by the address of a function move: its image
@@ -46,6 +51,7 @@ class Automorphism:
     def value(self, slot: int, value: Any) -> Any:
         """Return the image of a slot's value, which belongs in `self.slots[slot]`."""
         name = self.layout.names[slot]
+        # Three slots refer to moves, crash counters or initial states by index, not by name.
         if name == BUDGET:
             return replace(value, moves=tuple(sorted(self.moves[move] for move in value.moves)))
         if name == CRASHES:
@@ -53,6 +59,7 @@ class Automorphism:
         if name == ORIGIN:
             return self.origins[value]
         image = self.swap(value)
+        # An unordered channel is stored sorted, and renaming may change the order.
         return append_unordered((), image) if name in self.unordered else image
 
     def state(self, state: Sequence[Any]) -> tuple[Any, ...]:
@@ -81,7 +88,11 @@ class Automorphism:
                     raise asymmetry(self.swap, example, UNIFORM_HINT)
 
     def match_crash_budgets(self) -> list[int]:
-        """Return the permutation of the counters in the crash budget."""
+        """Return the permutation of the counters in the crash budget.
+
+        A plain number is one counter for all nodes. A mapping has one per node, sorted by name. A
+        zero counter stays in place, since the other node may be absent from the mapping.
+        """
         crashes = self.layout.net.crashes
         swap = self.swap
         if not isinstance(crashes, Mapping):
@@ -94,6 +105,7 @@ class Automorphism:
     def match(self, sequences: Sequence[Sequence[Any]]) -> list[int]:
         """Pair each sequence of moves with its image; return the permutation of all the moves."""
         moves: list[Any] = []
+        # By the description of a sequence: the positions in `moves` at which such sequences begin.
         starts: dict[Hashable, list[int]] = defaultdict(list)
         for sequence in sequences:
             starts[identity((*map(self.move_key, sequence),))].append(len(moves))
@@ -112,7 +124,10 @@ class Automorphism:
         return permutation
 
     def move_key(self, move: Any) -> Any:
-        """Describe a move. For a function this is a guess, which its calls then verify."""
+        """Describe a move. For a function this is a guess, which its calls then verify.
+
+        The guess consists of the node that the function reads and the node names bound into it.
+        """
         if isinstance(move, Partition):
             return frozenset(move.directions())
         if isinstance(move, Move):
@@ -122,7 +137,11 @@ class Automorphism:
         return (slot if isinstance(slot, str) else None, *names)
 
     def match_initial_states(self) -> None:
-        """Require that the states before `start` are invariant, and match their origins."""
+        """Require that the swap maps initial states, before any `start` handler, to initial states.
+
+        Also record that mapping in `origins`. An origin is the index of the initial state to which
+        restarted nodes return.
+        """
         names = [name for name in self.layout.names if name != ORIGIN]
         states = [
             (tuple(slots[name] for name in names), slots.get(ORIGIN, RestartOrigin(0)))

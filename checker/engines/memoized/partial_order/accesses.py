@@ -55,7 +55,11 @@ class Accesses(NamedTuple):
 
 
 class AccessTable:
-    """One step's accesses, memoized by the slots that can disable it before its handler runs."""
+    """One step's accesses, memoized by the slots that can disable it before its handler runs.
+
+    Those *gates* are its budget, the slot from which `selector` computes its footprint, and the
+    channel that it takes from. A `row` is a state given by ids into `values`.
+    """
 
     def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:
         self.slots = model.layout.slots
@@ -74,7 +78,11 @@ class AccessTable:
         return accesses
 
     def compute(self, row: Row) -> Accesses:
-        """Follow the stages of a step (cost, footprint, dequeue) until one disables it."""
+        """Follow the stages of a step (cost, footprint, dequeue) until one disables it.
+
+        Return the bit mask of what it has accessed by then. If no stage disables it, add for each
+        slot the access that a change of it would imply. WAIT means that the channel is empty.
+        """
         reads = set()
         footprint = self.step.footprint
         for gate in (self.step.cost, self.selector):
@@ -111,6 +119,7 @@ class Visibility:
         self.slots = layout.slots
         memos = PredicateMemos(values)
         self.memos = [memos[predicate] for predicate in predicates]
+        # The predicates that may read further slots in states not yet seen.
         self.lazy = [memo for memo in self.memos if memo.unread]
         self.changes = cache(self.find_changes)
 
@@ -128,7 +137,11 @@ class Visibility:
         return has_grown
 
     def find_changes(self, slot: Slot, before: int, after: int) -> int:
-        """Return the writes to pseudo slots that a change between two value ids implies."""
+        """Return the writes to pseudo slots that a change between two value ids implies.
+
+        The pseudo slots are numbered after the real ones. `classes` gives equal numbers to the
+        values that a predicate cannot tell apart.
+        """
         # A step need not read a FIFO channel to change it, so the result must not depend on it.
         is_fifo = self.slots[slot].append is extend
         observers = (

@@ -25,7 +25,11 @@ MAX_FULL_PASSES = 4  # bounds the states of all passes together
 
 
 class ReducedSearch(ReferenceSearch):
-    """One pass over a network, on the memo tables of a paused, unreduced search."""
+    """One pass over a network, on the memo tables of `full`, a paused, unreduced search.
+
+    In each state it explores only a stubborn set: steps whose order the others cannot affect.
+    `sets` learns the dependencies between steps on the way, and its `version` then increases.
+    """
 
     def __init__(
         self, full: MemoizedSearch, sets: StubbornSets, max_states: int, max_depth: int | None
@@ -64,9 +68,11 @@ class ReducedSearch(ReferenceSearch):
             error = self.full.reference_error(failed, row, cause)
             raise StepFailed(failed, index, *self.path(i), error) from cause
         selected = self.sets.select(row, successors)
+        # States up to i are expanded. An unknown successor gets the default i + 1.
         leads_only_back = all(self.ids.get(successors[step], i + 1) <= i for step in selected)
         if leads_only_back:
             selected = [*successors]
+        # Give up if the reduction too often postpones nothing.
         if len(successors) > 1 and len(selected) == len(successors):
             self.unreduced_states += 1
         if self.unreduced_states > MAX_UNREDUCED_STATES:
@@ -95,6 +101,7 @@ class ReducedSearch(ReferenceSearch):
     def is_exhausted(self) -> bool:
         """Return whether the pass has expanded all of its states above `max_depth`."""
         is_deep_enough = self.max_depth is not None and len(self.levels) > self.max_depth
+        # `levels` holds the first state of each depth, so the last level is not due at the limit.
         due = self.levels[-1] if is_deep_enough else len(self.states)
         return due > 0 and self.expanded == due
 
@@ -106,7 +113,11 @@ def search_to_fixed_point(
     max_depth: int | None = None,
     observe: Callable[[Progress], None] | None = None,
 ) -> Exploration:
-    """Repeat the reduced search until a pass learns no new dependency, or stops early."""
+    """Repeat the reduced search until a pass learns no new dependency, or stops early.
+
+    `full` is the paused, unreduced search whose tables are shared, and `sets` records the
+    dependencies. `max_states` limits each pass, and `allowance` all passes together.
+    """
     allowance = MAX_FULL_PASSES * max_states
     while True:
         search = ReducedSearch(full, sets, max_states, max_depth)

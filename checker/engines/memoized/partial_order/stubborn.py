@@ -13,7 +13,13 @@ from .accesses import CONFLICTS, MODES, AccessTable, Visibility, set_bits
 
 
 class StubbornSets:
-    """The learned dependencies of a model's steps. Sets of steps are bit masks."""
+    """The learned dependencies of a model's steps. Sets of steps are bit masks.
+
+    A state's stubborn set grows from a *seed* step, and contains every step that conflicts with a
+    member. Only its steps need exploring. An access is a slot and a mode, such as READ; sets of
+    accesses are bit masks too. The *record* holds all accesses that each step has been seen to
+    make.
+    """
 
     def __init__(self, model: Model, values: list[Value], predicates: Sequence[Predicate]) -> None:
         self.model = model
@@ -34,6 +40,8 @@ class StubbornSets:
         best = enabled = sum(1 << step for step in successors)
         tried = 0  # the seeds so far
         for seed, after in successors.items():
+            # A seed must be a node's step that changes the state, or quiescent states could be
+            # missed.
             if self.is_node_step[seed] and after != row and best.bit_count() > 1:
                 if members := self.closure(seed, accesses, tried):
                     best = min(best, members & enabled, key=int.bit_count)
@@ -45,6 +53,8 @@ class StubbornSets:
         self.version += self.visibility.learn_reads(row)
         result = []
         for step, table in enumerate(self.tables):
+            # `mask` has the step's inputs. `outputs` pairs each slot with the access that a change
+            # of it implies.
             mask, outputs = table.look_up(row)
             if (after := successors.get(step)) is not None:
                 for slot, change in outputs:
@@ -60,7 +70,11 @@ class StubbornSets:
         return result
 
     def closure(self, seed: int, accesses: Sequence[int], tried: int) -> int:
-        """Return the stubborn set of `seed`, or 0 if it includes that of a seed in `tried`."""
+        """Return the stubborn set of `seed`, or 0 if it includes that of a seed in `tried`.
+
+        `accesses` gives each step's accesses in the current state. A set that includes an earlier
+        one cannot be smaller.
+        """
         members = pending = 1 << seed
         while pending:
             step = pending.bit_length() - 1

@@ -40,7 +40,11 @@ def is_reducible(model: Model) -> bool:
 
 
 class ReductionTrial:
-    """A network search's milestone callback. If the reduction fails, `fallback` replaces it."""
+    """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
+
+    A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
+    over. `reduced` is the reduced search's result, once that is usable.
+    """
 
     def __init__(
         self,
@@ -60,6 +64,7 @@ class ReductionTrial:
         if (gain := estimate_gain(full, sets)) < MIN_GAIN:
             full.on_milestone = self.fallback
             return self.fallback(full)
+        # `gain` is the estimated ratio of unreduced to reduced states. More gain earns more states.
         limit = min(int(gain * STATES_PER_GAIN), full.max_states or MAX_REDUCED_STATES)
         limit = min(limit, MAX_REDUCED_STATES)
         result = search_to_fixed_point(full, sets, limit, full.max_depth, self.observe)
@@ -79,7 +84,11 @@ class ReductionTrial:
         return None
 
     def not_shortest(self, full: MemoizedSearch) -> frozenset[str]:
-        """Return the properties whose trace is not known to be a shortest one."""
+        """Return the properties whose trace is not known to be a shortest one.
+
+        A trace of the unreduced search is shortest. So is one to a quiescent state from a complete
+        reduced search, which finds those states at their true depth.
+        """
         assert self.reduced is not None
         return frozenset(
             prop.name
@@ -113,6 +122,8 @@ def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
     """Return the factor by which the reduction shrinks the levels that `full` has completed."""
     if not prunes_sample(full, sets):
         return 1
+    # `levels` holds the first state of each depth. The reduced search stops as soon as it is too
+    # large for the minimum gain.
     states = full.levels[-1]
     depth = len(full.levels) - 2
     result = search_to_fixed_point(full, sets, states // MIN_GAIN + 1, depth)
@@ -123,9 +134,11 @@ def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
 
 def prunes_sample(full: MemoizedSearch, sets: StubbornSets) -> bool:
     """Return whether stubborn sets postpone enough steps in evenly spaced, expanded states."""
+    # All states before the level that is being expanded.
     expanded = full.levels[-2]
     rows = full.states[: expanded : expanded // SAMPLE_STATES + 1]
     sample = {row: enabled_steps(full, row) for row in rows}
+    # Record the whole sample first, so that every set is built from the same dependencies.
     for row, successors in sample.items():
         sets.record(row, successors)
     explored = enabled = 0

@@ -16,6 +16,7 @@ def has_ring(scenario: Scenario) -> bool:
     """Return whether the radio links, initial or added by moves, can form a cycle."""
     assert scenario.overlay is not None
     ups = [move.link for move in scenario.moves if move.do == "link-up" and move.link]
+    # Brokers of one component share one set. A link within a component closes a cycle.
     reached = {b: {b} for b in scenario.brokers}
     for u, v in {tuple(sorted(pair)) for pair in (*scenario.overlay.radio, *ups)}:
         if reached[u] is reached[v]:

@@ -62,7 +62,11 @@ class MoveCost:
     stops_roaming: str = ""  # the subscriber that attaches
 
     def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
-        """Return the budget after paying this cost, or why it cannot be paid."""
+        """Return the budget after paying this cost, or why it cannot be paid.
+
+        A cost with neither `move` nor `free_budget` is the second half of a free client move: a
+        subscriber that has detached (is "roaming") attaches again at no charge.
+        """
         if self.move:
             if self.move in budget.fired:
                 return Disabled(f"{self.move} has not fired yet", permanent=True)

@@ -43,7 +43,12 @@ from .world import World
 
 
 def steps(world: World) -> Iterator[Step]:
-    """Yield all steps of the scenario, in a fixed order."""
+    """Yield all steps of the scenario, in a fixed order.
+
+    `return_channels` queue undelivered messages for their sender. On `doubtful_channels` a sender
+    may not know whether its last message arrived. `half_open_ends` can notice a disconnect late. A
+    `framed` protocol acknowledges and retransmits its messages.
+    """
     for channel in world.channels:
         yield from world.factory.deliver(channel)
     for channel in world.return_channels:
@@ -81,7 +86,12 @@ def action_steps(
     when_quiescent: bool = False,
     kind: StepKind = StepKind.ENVIRONMENT,
 ) -> Iterator[Step]:
-    """Compile a scenario action, such as a crash or a heartbeat, into model steps."""
+    """Compile a scenario action, such as a crash or a heartbeat, into model steps.
+
+    `cost` charges the scenario's budget. With `when_quiescent`, the steps wait until no node has
+    pending work. `move.max_change` bounds all its effects, and is None if it is never enabled. A
+    world without brokers models only the overlay (the broker topology, in the slot GROUND).
+    """
     if move.max_change is None:
         disabled = Disabled(str(move.effect(world.initial_overlay)), permanent=True)
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
@@ -108,7 +118,11 @@ def action_steps(
 def overlay_only_step(
     world: World, move: ScenarioAction, cost: MoveCost | None, when_quiescent: bool, kind: StepKind
 ) -> Step:
-    """Return an action's step in a model that has an overlay but no pub/sub nodes."""
+    """Return an action's step in a model that has an overlay but no pub/sub nodes.
+
+    The overlay is the broker topology, held in the slot GROUND. `cost` charges the scenario's
+    budget. With `when_quiescent`, the step waits until nothing else is pending.
+    """
     ground = world.slot[GROUND]
 
     def act(slots: StepContext) -> Disabled | None:
@@ -141,6 +155,7 @@ def acknowledge(world: World, channel: Channel) -> Iterator[Step]:
     u, z = channel
     slot = ("in doubt", *channel)
     ends = (("from", z), ("to", u))
+    # Dequeuing the message from the "in doubt" slot is the whole effect.
     learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
     yield from world.factory.make_steps(
         "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
@@ -186,6 +201,8 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
 
     def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
         execution = StepExecution(world, slots)
+        # `line` is u's link-layer state for v. A loss sets its `due` flag, and `Due` below clears
+        # it.
         line = slots[u].line(v)
         is_pending = line.unacknowledged if early else line.due
         if not is_pending or (u not in world.broker and not slots[u].linked(v)):
@@ -220,6 +237,8 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     arms the retransmission timer.
     """
     u, v = channel
+    # The kinds of message that may be lost; empty means all. A `framed` protocol acknowledges and
+    # retransmits, so it needs no report of a loss.
     lossy = world.assume.lossy
     is_reported = world.assume.radio == "detected" and u in world.broker and world.protocol.queues
     is_reported = is_reported and not world.framed
@@ -233,6 +252,7 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
         else:
             execution = StepExecution(world, slots)
             if world.framed:
+                # If an acknowledgement is lost, its receiver is the one that must resend.
                 sender, other = channel if isinstance(head, Frame) else channel[::-1]
                 execution.call(sender, "noted", Due(other, True))
             elif is_reported:
@@ -255,7 +275,12 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
 
 
 def slot_label(world: World, name: SlotName) -> str:
-    """Return a slot's name as traces store it."""
+    """Return a slot's name as traces store it.
+
+    A name is a node, a channel (sender, receiver), a triple (tag, node, peer), GROUND for the
+    overlay, or the budget. "fallen" tags a link failure that the node has not noticed, and "back"
+    its undelivered messages.
+    """
     match name:
         case str():
             return name
@@ -269,14 +294,22 @@ def slot_label(world: World, name: SlotName) -> str:
 
 
 def append_function(world: World, name: SlotName) -> Callable[..., Value]:
-    """Return the function that appends to a slot."""
+    """Return the function that appends to a slot.
+
+    Appending to a node, whose name is a string, calls its handlers. An "in doubt" slot keeps only
+    the last delivered message, until its sender learns that it arrived. The rest are FIFO queues.
+    """
     if isinstance(name, str):
         return partial(world.append_to_node, name)
     return keep_latest_event if name[0] == "in doubt" else extend
 
 
 def is_idle(world: World, slot: Slot, value: Value) -> bool:
-    """Return whether a slot holds no pending work."""
+    """Return whether a slot holds no pending work.
+
+    A queue (tuple) must be empty, and a disconnect flag (bool) clear. A node is busy only if its
+    protocol retransmits (`framed`) and a retransmission is due.
+    """
     if isinstance(value, Overlay):
         return value.idle
     if isinstance(value, tuple | bool):
@@ -329,6 +362,7 @@ def period_bound(scenario: Scenario) -> str | None:
 
 def has_armed_timer(value: Any) -> bool:
     """Return whether a node's local state has a retransmission pending."""
+    # A broker has a link-layer state (a "line") for each peer, and a client has only one.
     if hasattr(value, "lines"):
         return any(line.due for _, line in value.lines)
     return hasattr(value, "line") and value.line.due

@@ -19,7 +19,11 @@ from .world import World
 
 
 def commute(world: World, slot: Slot, first: Step, second: Step) -> bool:
-    """Return whether two steps' updates of `slot` commute; see `ReductionHints.commute`."""
+    """Return whether two steps' updates of `slot` give the same result in either order.
+
+    On the budget they do if their costs are independent. On a subscriber they do if both only
+    append, and one appends only ghost records of the events that it is owed.
+    """
     if slot == world.budget:
         costs = [step.cost[1] for step in (first, second) if step.cost is not None]
         return len(costs) == 2 and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
@@ -50,6 +54,8 @@ def appends_only_obligations(world: World, slot: Slot, step: Step) -> bool:
         brokers = (BrokerId(arguments["to"]),)
     else:
         return False
+    # A broker delivers within the step only over a synchronous (`instant`) link, and only to the
+    # clients that can attach to it (its `visitors`).
     return not world.instant or all(
         world.subscriber.get(SubscriberId(client)) != slot
         for b in brokers
@@ -63,6 +69,9 @@ def append_bounds(
     """Return, by step, the slots to which it can send; a hint for partial-order reduction.
 
     If disconnects are detected at once, a broker sends only to its current neighbours.
+
+    Each entry is the overlay's slot, and a function from the overlay to the slots that the step may
+    append to. Only deliveries and returns to a broker get one.
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
     for step in steps if not world.detects_separately else ():

@@ -38,7 +38,12 @@ class HeartbeatOverlay(Overlay):
 
     @property
     def has_pending_leader(self) -> bool:
-        """Whether a broker has yet to begin its round, or to stand as leader."""
+        """Whether a broker has yet to begin its round, or to stand as leader.
+
+        A member without a next `hop` leads; its `newest` round is negative until it begins the
+        current one, round 0. Any other member must stand once it has `missed` more than `misses`
+        rounds.
+        """
         return any(i.newest < 0 if i.hop is None else i.missed > self.misses for i in self.members)
 
     @property
@@ -58,7 +63,12 @@ class HeartbeatOverlay(Overlay):
     def with_members(
         self, members: tuple[Member, ...], radio: tuple[Link, ...]
     ) -> HeartbeatOverlay:
-        """Return the overlay with these members and radio links, and its derived fields updated."""
+        """Return the overlay with these members and radio links, and its derived fields updated.
+
+        A tree link joins a member to its next `hop` if they are in radio range. A broker in
+        `healed` has regained range but is not joined until the next heartbeat. A member without a
+        next hop keeps its `last` one as its parent, and is then listed in `tops`.
+        """
         hops = {i.me: link(i.me, i.hop) for i in members if i.hop is not None}
         healed = tuple([b for b in self.healed if hops.get(b) in radio])
         joined = {pair for b, pair in hops.items() if b not in healed}
@@ -79,7 +89,10 @@ class HeartbeatOverlay(Overlay):
     def with_broadcast(
         self, b: BrokerId, beat: Heartbeat, excluded: BrokerId | None = None
     ) -> HeartbeatOverlay:
-        """Return the overlay after b sends a heartbeat to all in range except `excluded`."""
+        """Return the overlay after b sends a heartbeat to all in range except `excluded`.
+
+        `air` holds the heartbeats in flight, by (sender, receiver).
+        """
         air = dict(self.air)
         for to in self.in_range_of(b):
             if to != excluded:
@@ -92,7 +105,10 @@ class HeartbeatOverlay(Overlay):
         return replace(self, air=tuple([(other, beats) for other, beats in air if beats]))
 
     def with_radio(self, pairs: tuple[Link, ...]) -> HeartbeatOverlay:
-        """Return the overlay with these radio links. Heartbeats on removed links are lost."""
+        """Return the overlay with these radio links. Heartbeats on removed links are lost.
+
+        Each entry of `air` (in flight) and `late` (delayed) begins with its (sender, receiver).
+        """
         radio = tuple(sorted(pairs))
         pruned = replace(
             self,
@@ -109,6 +125,7 @@ def initial_ground(scenario: Scenario) -> Overlay:
     if rules is None:
         return tree
     leader = {b: tree.path_to_leader(b)[-1] for b, _ in tree.parents}
+    # Each broker knows its leader and next hop, and has heard the current round, number 0.
     members = tuple([Member(b, leader[b], tree.parent(b), 0) for b, _ in tree.parents])
     radio = tuple(sorted(link(BrokerId(u), BrokerId(v)) for u, v in rules.radio))
     return HeartbeatOverlay((), (), misses=rules.misses).with_members(members, radio)

@@ -18,7 +18,12 @@ from .world import World
 
 
 def initial_state(world: World) -> State:
-    """Return the scenario's only initial state."""
+    """Return the scenario's only initial state.
+
+    In a `settled` scenario, subscriptions have already reached every broker. Otherwise each
+    subscriber attaches now, and its first messages are in flight. A `layered` protocol has a link
+    layer, whose clients keep more state.
+    """
     scenario = world.scenario
     overlay = world.initial_overlay
     slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
@@ -36,6 +41,7 @@ def initial_state(world: World) -> State:
         client = LayeredSubscriber if world.layered else Subscriber
         s: Subscriber = client(name, None, False, wants, 0, wants, (), ())
         if declared.at and scenario.settled:
+            # The timestamp counts the subscriptions that the subscriber has sent.
             k = len(s.wants) if world.rules.timestamps else 0
             s = replace(s, broker=BrokerId(declared.at), attached=True, sent=k)
             brokers = {

@@ -27,6 +27,7 @@ from .world import World
 def moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
     """Yield scripted, then unscripted environment actions: (action, cost, needs quiescence)."""
     for move in world.scenario.moves:
+        # A listed attach also ends the subscriber's free client move, if it is on one.
         attaching = (move.subscriber or "") if move.do == "attach" else ""
         action = listed_action(world, move)
         arguments = (*action.arguments, ("move", move.id))
@@ -67,7 +68,11 @@ def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
 
 
 def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
-    """Yield each unscripted environment action that the `[free]` table allows, with its cost."""
+    """Yield each unscripted environment action that the `[free]` table allows, with its cost.
+
+    Events that a listed move publishes are left out. A client move is charged when the subscriber
+    detaches, and the attach that follows is free.
+    """
     budgets = world.scenario.free
     pairs = list(permutations(world.broker, 2))
     reserved = {move.event for move in world.scenario.moves}
@@ -108,13 +113,20 @@ def free_moves(world: World) -> Iterator[tuple[ScenarioAction, MoveCost]]:
 
 
 def detached_reason(world: World, client: str) -> str:
-    """Return the unmet condition of a move that needs the client to be attached."""
+    """Return the unmet condition of a move that needs the client to be attached.
+
+    It is permanent if the client can never attach again.
+    """
     reason = f"{client} is attached"
     return reason if may_attach(world.scenario, client) else PermanentReason(reason)
 
 
 def publish(world: World, event: str) -> ScenarioAction:
-    """Return the action in which the event's publisher hands it to its current broker."""
+    """Return the action in which the event's publisher hands it to its current broker.
+
+    `effect` receives the publisher's current links. `max_change` bounds all possible effects. The
+    publisher defers an event that it has already published.
+    """
     p = next(declared.publisher for declared in world.scenario.events if declared.name == event)
     change = Change(tells=((p, event),))
     return ScenarioAction(
@@ -151,6 +163,7 @@ def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> Sce
     `replay` says whether a subscriber wants its missed events; None uses the configured default.
     """
     wanted = world.rules.readings.replay != "unwanted" if replay is None else replay
+    # The third item reaches the client's `opened` handler, where ANEW declines the replay.
     change = Change(opens=((c, b, None if wanted else ANEW),))
     return ScenarioAction(
         action="attach",
@@ -179,7 +192,11 @@ def detach(world: World, c: str) -> ScenarioAction:
 
 
 def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
-    """link_down(u, v): an overlay link disappears."""
+    """Return the action in which the overlay link between brokers u and v fails.
+
+    Either end may notice first. If the two can never be linked, `max_change` is None and the action
+    is never enabled.
+    """
     down = f"the link {u}–{v} is up"
     down = down if may_come_up(world.scenario, u, v) else PermanentReason(down)
 
@@ -201,9 +218,14 @@ def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
 
 
 def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
-    """Return the action in which broker b leaves its parent, if linked, and joins `to`."""
+    """Return the action in which broker b leaves its parent, if linked, and joins `to`.
+
+    b cannot join its own subtree ("branch"). Under the reading merges = wait, it also waits while
+    moving would make two unfinished merges overlap. `max_change` bounds all possible effects.
+    """
 
     def effect(overlay: Overlay) -> Change | str:
+        # `old` is None if b has lost its parent link, whereas `parent` remembers that broker.
         old = overlay.follows(b)
         parent = overlay.parent(b)
         if old == to:
@@ -252,6 +274,7 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
             path[0] in both for path in overlay.turning
         ):
             return "no earlier merge is still turning next hops there"
+        # `turning` holds, for each unfinished merge, the path whose next hops must be reversed.
         path = overlay.path_to_leader(u)
         after = overlay.with_link(u, v).with_parent(u, v)
         after = replace(after, turning=(*overlay.turning, *((path,) if len(path) > 1 else ())))

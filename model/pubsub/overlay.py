@@ -94,7 +94,10 @@ class Overlay:
         return replace(self, links=tuple(sorted({*self.links, link(u, v)})))
 
     def without_link(self, u: BrokerId, v: BrokerId) -> Overlay:
-        """Return the overlay without this link. Re-rooting paths that cross it are cut there."""
+        """Return the overlay without this link. Re-rooting paths that cross it are cut there.
+
+        An end whose parent was the other end joins `tops`: it now leads its own subtree.
+        """
         removed = link(u, v)
         orphans = [b for b, other in ((u, v), (v, u)) if self.parent(b) == other]
         turning = (tuple(_prefix_before_link(path, removed)) for path in self.turning)
@@ -129,7 +132,10 @@ class Overlay:
         )
 
     def next_turns(self) -> dict[BrokerId, BrokerId]:
-        """Return the brokers that may reverse their next hop now, each with its new parent."""
+        """Return the brokers that may reverse their next hop now, each with its new parent.
+
+        If several merges wait for the same broker, the oldest wins.
+        """
         return {path[1]: path[0] for path in reversed(self.turning)}
 
     def after_turn(self, b: BrokerId) -> Overlay:
@@ -175,6 +181,7 @@ def initial_overlay(scenario: Scenario) -> Overlay:
 
 
 def _prefix_before_link(path: Iterable[BrokerId], removed: Link) -> Iterator[BrokerId]:
+    """Yield the brokers of `path` up to the point where it crosses the link `removed`."""
     previous: BrokerId | None = None
     for b in path:
         if previous is not None and link(previous, b) == removed:
@@ -195,6 +202,7 @@ def _component(links: tuple[Link, ...], b: BrokerId) -> tuple[BrokerId, ...]:
 
 @lru_cache(maxsize=4096)
 def _towards(links: tuple[Link, ...], b: BrokerId, home: BrokerId) -> BrokerId:
+    """Return b's neighbour on the path to `home`. Raises KeyError if there is no path."""
     distance = _distances(links, home)
     here = distance[b]
     return next(y for y in _neighbours(links, b) if distance[y] < here)

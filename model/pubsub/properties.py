@@ -48,6 +48,7 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
     """Yield the named properties that apply to the protocol, in the registry's order."""
     for info in p.PROPERTIES.values():
         if info.name in names and p.not_applicable(info, world.protocol) is None:
+            # A delivery property is vacuous unless some state owes a subscriber an event.
             premise = (
                 tuple(
                     Predicate((slot,), _has_delivery_obligation)
@@ -69,7 +70,12 @@ def bind_properties(world: World, names: tuple[str, ...]) -> Iterator[Property]:
 
 
 def predicates(world: World, name: str) -> Iterator[Predicate]:
-    """Yield the predicates of the named property, each over as few slots as possible."""
+    """Yield the predicates of the named property, each over as few slots as possible.
+
+    `world.broker`, `subscriber`, `channel` and `returned` map names to slot indices. Each check
+    receives the values of its slots in the order given. "eventual-quiescence" is about termination
+    alone, so it has no predicate.
+    """
     match name:
         case "well-formed":
             universe = universe_of(world)
@@ -157,6 +163,7 @@ def universe_of(world: World) -> p.DeclaredNames:
 def _check_overlay(
     predicate: Callable[[HeartbeatOverlay], Violation | None], values: Values
 ) -> Violation | None:
+    """Apply `predicate` to the overlay, the only item of `values`."""
     return predicate(values[0])
 
 
@@ -166,14 +173,17 @@ def _has_delivery_obligation(values: Values) -> Violation | None:
 
 
 def _one_next_hop(values: Values) -> Violation | None:
+    """Check `one_next_hop` on a broker, the only item of `values`."""
     return p.one_next_hop(values[0])
 
 
 def _no_duplicate(values: Values) -> Violation | None:
+    """Check `no_duplicate` on a subscriber, the only item of `values`."""
     return p.no_duplicate(values[0])
 
 
 def _no_replay(values: Values) -> Violation | None:
+    """Check `no_replay` on a subscriber, the only item of `values`."""
     return p.no_replay(values[0])
 
 
@@ -184,14 +194,17 @@ def _same_matching(world: World, z: Any, values: Values) -> Violation | None:
 
 
 def _no_phantom(world: World, values: Values) -> Violation | None:
+    """Check `no_phantom`. `values` holds a subscriber, then the other clients that publish."""
     return p.no_phantom(values[0], values, world.rules)
 
 
 def _publisher_order(values: Values) -> Violation | None:
+    """Check `publisher_order`. `values` holds a subscriber, then the other publishing clients."""
     return p.publisher_order(values[0], values)
 
 
 def _timestamp_bound(values: Values) -> Violation | None:
+    """Check `timestamp_bound` on `values`, which is (broker, subscriber)."""
     return p.timestamp_bound(values[0], values[1])
 
 
@@ -206,12 +219,14 @@ def _arrow(framed: bool, values: Values) -> Violation | None:
 def _broker_well_formed(
     world: World, universe: p.DeclaredNames, values: Values
 ) -> Violation | None:
+    """Check the one broker in `values` against `universe`, the scenario's declared names."""
     return p.well_formed_broker(values[0], universe, world.rules)
 
 
 def _channel_well_formed(
     world: World, universe: p.DeclaredNames, values: Values
 ) -> Violation | None:
+    """Check the one channel in `values` against `universe`, the scenario's declared names."""
     return p.well_formed_channel(values[0], universe, world.rules)
 
 
@@ -222,10 +237,12 @@ def _view(world: World, overlay: Overlay, brokers: tuple[Broker, ...]) -> Overla
 def _check_subscriber(
     world: World, predicate: SubscriberPredicate, values: Values
 ) -> Violation | None:
+    """Apply `predicate` to `values`, which is (subscriber, overlay, *brokers)."""
     return predicate(_view(world, values[1], values[2:]), values[0])
 
 
 def _static_converged(world: World, values: Values) -> Violation | None:
     """Check that routing tables without subscriber names hold exactly the subscribed filters."""
+    # `values` is (overlay, *brokers, *subscribers); this is where the brokers end.
     brokers = 1 + len(world.broker)
     return p.routing_converged_static(_view(world, values[0], values[1:brokers]), values[brokers:])

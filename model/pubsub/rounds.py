@@ -38,6 +38,12 @@ class HeartbeatRounds:
     """Builds the actions of a heartbeat overlay under a world's readings."""
 
     def __init__(self, world: World) -> None:
+        """Collect the brokers, their possible radio channels and the overlay's settings.
+
+        `readings` are the chosen interpretations of the papers, and `rules` the scenario's overlay
+        table. With `patient`, a broker waits half a round for its current next hop before it
+        accepts a heartbeat from another neighbour.
+        """
         assert world.scenario.overlay is not None
         self.world = world
         self.readings = world.rules.readings
@@ -49,7 +55,12 @@ class HeartbeatRounds:
         self.drains = bool(world.broker) and self.readings.old_link != "falls"
 
     def steps(self) -> Iterator[OverlayStep]:
-        """Yield the overlay's own steps, excluding the scenario's moves."""
+        """Yield the overlay's own steps, excluding the scenario's moves.
+
+        A leader begins a round (`beat`), a broker that misses too many becomes a leader (`stand`),
+        and heartbeats are received (`hear`). "half" and "period" advance time once nothing else is
+        pending. `rules.lost` and `rules.late` are the budgets for losing and delaying heartbeats.
+        """
         for b in self.brokers:
             yield OverlayStep(self.beat(b), StepKind.PROTOCOL)
             yield OverlayStep(self.stand(b), StepKind.PROTOCOL)
@@ -80,6 +91,8 @@ class HeartbeatRounds:
                     "delay", ends, partial(self.lose_or_delay, channel, late=True)
                 )
                 yield OverlayStep(late, StepKind.LOSS, MoveCost(free_budget="heartbeats-late"))
+            # A heartbeat names a leader and a round from 0 down to -(misses + 2). Each distinct
+            # delayed heartbeat on the channel needs its own step.
             kinds = len(self.brokers) * (self.rules.misses + 3)  # distinct heartbeats
             for number in range(min(self.rules.late, kinds)):
                 yield OverlayStep(self.hear(channel, number), StepKind.LOSS)
@@ -130,6 +143,8 @@ class HeartbeatRounds:
         """Begin the next round, ageing all round numbers, or return the unmet condition."""
         if not overlay.idle:
             return "the current round is complete"
+        # Rounds count back from the current one, 0. Ageing stops at `oldest`, which keeps the state
+        # space finite. Only a broker with a next hop can miss a round.
         oldest = -self.rules.misses - 2
         members = tuple(
             [
@@ -171,6 +186,7 @@ class HeartbeatRounds:
 
         def effect(overlay: HeartbeatOverlay) -> HeartbeatOverlay | str:
             i = overlay.member(b)
+            # A leader has no next hop. `newest` is its latest round, and 0 is the current one.
             if i.hop is not None or i.newest == 0:
                 return f"{b} leads, and has yet to begin this round"
             return overlay.with_member(i.begins(0)).with_broadcast(b, Heartbeat(b, 0))
@@ -184,6 +200,7 @@ class HeartbeatRounds:
             i = overlay.member(b)
             if i.missed <= self.rules.misses:
                 return f"{b} has missed more than {self.rules.misses} of its leader's rounds"
+            # 0 is the current round. The `last` next hop matters only to pub/sub brokers.
             after = i.stands(0)
             after = after if self.world.broker else replace(after, last=None)
             return self.next_hop_change(overlay, overlay.with_member(after), b)
@@ -198,7 +215,12 @@ class HeartbeatRounds:
         )
 
     def hear(self, channel: RadioChannel, late: int | None = None) -> ScenarioAction:
-        """hear(u, b): b receives a heartbeat from u. `late` selects a delayed one by index."""
+        """hear(u, b): b receives a heartbeat from u. `late` selects a delayed one by index.
+
+        `overlay.air` holds the heartbeats in flight by channel, and `overlay.late` the delayed
+        ones. If b accepts the heartbeat, it takes u as its next hop and relays it. Otherwise the
+        heartbeat is only consumed.
+        """
         u, b = channel
         arguments: tuple[tuple[str, str], ...] = (("from", u), ("to", b))
         if late is not None:
@@ -240,7 +262,13 @@ class HeartbeatRounds:
     def next_hop_change(
         self, overlay: HeartbeatOverlay, after: HeartbeatOverlay, b: BrokerId
     ) -> Change:
-        """Return the link changes that result when b takes another next hop or becomes a leader."""
+        """Return the link changes that result when b takes another next hop or becomes a leader.
+
+        `overlay` and `after` are the states before and after b's decision. Depending on the reading
+        old-link, a dropped link fails (`falls`) or closes gracefully (`parts`). b then opens a link
+        to its new next hop, or only `follows` it if that link is already up. A broker in `healed`
+        has regained radio range of its old next hop, and rejoins it as if it were new.
+        """
         if not self.world.broker:
             return Change(ground=after)
         hop = after.member(b).hop
@@ -258,7 +286,12 @@ class HeartbeatRounds:
         return Change(falls=falls, opens=opens, follows=follows, parts=parts, ground=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
-        """Over-approximate the link changes when broker b leaves its parent (for u, if given)."""
+        """Over-approximate the link changes when broker b leaves its parent (for u, if given).
+
+        The result determines the step's footprint. Depending on the reading old-link, dropped links
+        fail (`falls`) or close gracefully (`parts`). The link to u is either new (`opens`) or
+        already up (`follows`).
+        """
         if not self.world.broker:
             return Change()
         dropped = tuple([(b, v) for v in self.world.linkable[b]])
@@ -273,7 +306,13 @@ class HeartbeatRounds:
     # ---- moves -----------------------------------------------------------------------------------
 
     def link_move(self, do: str, u: BrokerId, v: BrokerId) -> ScenarioAction:
-        """link-up(u, v), link-down(u, v): two brokers enter or leave each other's radio range."""
+        """link-up(u, v), link-down(u, v): two brokers enter or leave each other's radio range.
+
+        `do` is the action's name. The pub/sub brokers see a link come up (`meets`) or fail (`cuts`)
+        if a tree link changes. With `drains`, messages may be in flight between former neighbours,
+        so a loss of range always cuts. Under the reading short-break = migrates, a broker whose
+        next hop comes back is marked `healed`, and rejoins on its next heartbeat.
+        """
         pair = link(u, v)
         up = do == "link-up"
 
@@ -319,9 +358,11 @@ class HeartbeatRounds:
                 tuple([radio_link for radio_link in overlay.radio if b not in radio_link])
             )
             if volatile:
+                # It has no next hop, and round -1 means that it has yet to begin the current one.
                 after = after.with_member(Member(b, b, None, -1))
             peers = (*clients, *overlay.neighbours(b)) if world.broker else ()
             falls = tuple((b, z) for z in peers)
+            # With `drains`, radio links outside the tree may still carry messages, so cut them too.
             others = tuple(
                 pair for pair in overlay.radio if b in pair and pair not in overlay.links
             )

@@ -78,6 +78,7 @@ class World(NodeLayout):
         brokers = [BrokerId(b) for b in scenario.brokers if protocol.name != OVERLAY]
         subscribers = [SubscriberId(s.name) for s in scenario.subscribers]
         publishers = [PublisherId(p.name) for p in scenario.publishers]
+        # By event, the filters that it matches.
         matching = {
             EventId(event.name): frozenset(
                 FilterId(name) for name, f in scenario.filters if matches(f, event.attributes)
@@ -85,6 +86,7 @@ class World(NodeLayout):
             for event in scenario.events
         }
         lost = assume.in_flight == "lost"
+        # What all nodes of the protocol share, including its rules and algorithms.
         self.family = family(
             protocol.name,
             matching,
@@ -97,11 +99,14 @@ class World(NodeLayout):
         )
         self.rules = self.family.rules
         self.acts = self.family.acts
+        # `instant`: client links deliver within the sending step. `detects_separately`: each end of
+        # a link notices a failure in its own step.
         self.instant = assume.client_links == "instant"
         self.detects_separately = assume.notice != "together"
         self.framed = self.family.framed
         self.in_custody = self.family.in_custody
         self.layered = self.framed or self.in_custody
+        # By broker, the brokers that it may ever link to, and the clients that may ever attach.
         self.linkable = possible_links(scenario)
         self.visitors = possible_visitors(scenario)
 
@@ -145,7 +150,13 @@ class World(NodeLayout):
         subscribers: Sequence[SubscriberId],
         client_channels: Sequence[Channel],
     ) -> list[tuple[str, ...]]:
-        """Return the channels and their bookkeeping slots, in the order of the state vector."""
+        """Return the channels and their bookkeeping slots, in the order of the state vector.
+
+        A channel is (sender, receiver). A "back" slot queues undelivered messages for their sender.
+        A "fallen" slot flags a link failure that this end has not noticed. `client_channels` lists
+        both directions of every possible client link. With `instant`, those are synchronous and
+        need no slot.
+        """
         assume = self.assume
         visits = [(c, b) for b in brokers for c in self.visitors[b]]
         broker_channels: list[Channel] = [(u, v) for u in brokers for v in self.linkable[u]]
@@ -185,6 +196,7 @@ class World(NodeLayout):
         return party(value, self.family) if name in self.nodes else value
 
     def unwrap_node(self, value: Any) -> Any:
+        """Return the local state inside a node wrapper (`Party`); other values are unchanged."""
         return value.own if isinstance(value, Party) else value
 
     def has_handler(self, name: str, method: str) -> bool:
@@ -197,7 +209,12 @@ class World(NodeLayout):
     def react(
         self, node_name: str, state: Any, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[Any, Any], ...]:
-        """Call a handler directly: the bundled nodes are deterministic and need no validation."""
+        """Call a handler directly: the bundled nodes are deterministic and need no validation.
+
+        `event` names the handler. The result has one (new state, sends) pair, or none if the
+        handler defers the event by returning LATER. A handler that sends nothing may return the
+        state alone.
+        """
         result = getattr(state, event)(*arguments)
         if result is LATER:
             return ()
@@ -225,6 +242,7 @@ class World(NodeLayout):
 
     def volatile_slots(self, name: str) -> list[SlotName]:
         """Return the slots of the messages that were due to return to a crashed broker."""
+        # Each slot is (tag, sender, receiver).
         return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
@@ -246,7 +264,11 @@ class World(NodeLayout):
         return [b, *answering], [*self.outgoing_channels[b], *recipients]
 
     def handler_accesses(self, node_name: str, sender: str | None = None) -> Accesses:
-        """Return the slots that a node may read and append to for a message from `sender`."""
+        """Return the slots that a node may read and append to for a message from `sender`.
+
+        A client can only reply to the sender. A broker can send on all its channels. If the sender
+        publishes events, the broker also records at each subscriber which events it is owed.
+        """
         if node_name not in self.broker:
             return [node_name], [(node_name, sender)] if sender is not None else []
         reads, appends = self.broker_accesses(
@@ -256,6 +278,9 @@ class World(NodeLayout):
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         """Return the slots that a change may access. `move_input` holds a moving client's links."""
+        # The link ends (node, peer) that notice a failure in this step, and in a later one.
+        # "fallen" flags an unnoticed failure, and "back" queues messages that return to their
+        # sender.
         now, later = self.split_by_detection(change.falls, change.cuts)
         reads: list[SlotName] = [("fallen", *channel) for channel in (*now, *later)]
         reads += [end for pair in change.meets for end in pair]
@@ -267,6 +292,8 @@ class World(NodeLayout):
         reads += [name for channel in now for name in (channel[0], channel)]
         reads += [name for actor in change.forgets for name in (actor, *self.volatile_slots(actor))]
         reads += [to for _, to, _ in change.opens]
+        # The nodes whose handlers may send, each with the brokers that it reaches if it is a
+        # client. Over a synchronous (`instant`) link, that broker's handler runs in this step too.
         senders: list[tuple[str, Any]] = [
             (node_name, ()) for node_name, _ in now if node_name in self.broker
         ]

@@ -26,6 +26,12 @@ class Environment:
     def __init__(
         self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
     ) -> None:
+        """Start from `slots`, the initial state by slot name, and track the named `nodes`.
+
+        `ground` is the environment's own state, which only moves read and write. `half_open_ends`
+        holds the pairs (node, peer) in which the node has yet to notice that its link is down.
+        `history` lists the moves played so far.
+        """
         self.layout = layout
         self.ground = slots.get(GROUND)
         self.initial_budget = slots.get(BUDGET)
@@ -38,7 +44,12 @@ class Environment:
         self.faults = FaultState(layout)
 
     def effect_of(self, move: RuntimeMove) -> Any:
-        """Return the move's effect in the current state, or None if it is disabled."""
+        """Return the move's effect in the current state, or None if it is disabled.
+
+        A move is disabled by the limits on a run, by its budget, or by its own function. That
+        function receives the environment state (`ground`), or a node's neighbours, or None if the
+        acting node has crashed.
+        """
         if (
             move.is_optional
             and sum(past.is_optional for past in self.history) >= MAX_OPTIONAL_MOVES
@@ -59,9 +70,11 @@ class Environment:
         change = move.effect(argument)
         if isinstance(change, str) or not self.faults.allows(change, move.fault):
             return None
+        # A change of more than the environment state also depends on the nodes and links.
         if isinstance(change, Change) and change != Change(ground=change.ground):
             if not self.down.isdisjoint(change.required_nodes):
                 return None
+            # The only faults that are a `Change` cut one link, which must still be live.
             if move.fault:
                 return change if self.is_live(*change.cuts[0]) else None
             return None if self.must_wait(change, move.awaited_ends) else change
@@ -73,10 +86,14 @@ class Environment:
         return is_linked and self.half_open_ends.isdisjoint([(u, v), (v, u)])
 
     def unreachable_from(self, node: str) -> set[str]:
+        """Return the crashed nodes, and those that a partition separates from this one."""
         return self.down | {other for other in self.links if self.faults.separates(node, other)}
 
     def must_wait(self, change: Change, ends: Sequence[Channel] | None = None) -> bool:
-        """Return whether a change is held back, as by `StepExecution.pending_detection`."""
+        """Return whether one of the (node, peer) `ends` has yet to notice a failed link.
+
+        `ends` defaults to both ends of each link that the change closes or opens.
+        """
         if ends is None:
             ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]
         return not self.half_open_ends.isdisjoint(ends)
@@ -117,9 +134,15 @@ class TcpEnvironment(Environment):
     """The view over tcp. An end is half-open if its newest connection has ended unnoticed."""
 
     def must_wait(self, change: Change, ends: Sequence[Channel] | None = None) -> bool:
+        """Return whether the change dials a node that has crashed or is partitioned away."""
         return any(v in self.unreachable_from(u) for u, v, *_ in change.opens)
 
     def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
+        """Update the links. Return the connections that end, and the ends that notice later.
+
+        An end is (node, peer). In `change.falls` the first node notices at once. In `change.cuts`
+        both notice later.
+        """
         ended = [link for link in (*change.falls, *change.cuts) if self.is_live(*link)]
         later = [*change.cuts, *((v, u) for u, v in ended)]
         self.half_open_ends |= {*later}

@@ -40,15 +40,18 @@ class FaultState:
 
     def __init__(self, layout: NodeLayout) -> None:
         self.net = layout.net if isinstance(layout, NetworkLayout) else None
+        # Uses so far, by (budget name, node). The node is "" for a shared budget.
         self.spent = Counter[tuple[str, str]]()
         self.recovering = set[str]()  # the nodes that crashed under the budget
         self.partitions: dict[str, set[Channel]] = {}  # by fault, because they heal separately
 
     @property
     def blocked(self) -> set[Channel]:
+        """The (sender, receiver) directions that some partition blocks."""
         return set[Channel]().union(*self.partitions.values())
 
     def separates(self, u: str, v: str) -> bool:
+        """Return whether a partition blocks either direction between two nodes."""
         return not self.blocked.isdisjoint([(u, v), (v, u)])
 
     def account(self, effect: object, fault: str) -> tuple[tuple[str, str], float]:
@@ -59,7 +62,12 @@ class FaultState:
         return (fault, ""), limit
 
     def allows(self, effect: object, fault: str) -> bool:
-        """Return whether the budgets and the current partitions permit an effect."""
+        """Return whether the budgets and the current partitions permit an effect.
+
+        `effect` is a move or a `Change`. `fault` names the budget that pays for it, or is TIMEOUT,
+        or "" for a move that the model lists. The budget allows one partition at a time. A
+        connection times out only across a partition.
+        """
         match effect:
             case Heal():
                 return fault in self.partitions
@@ -75,7 +83,11 @@ class FaultState:
         return self.spent[key] < limit
 
     def record(self, effect: object, fault: str) -> None:
-        """Record that an effect has happened."""
+        """Record that an effect has happened.
+
+        `fault` names the budget that pays for it; "" and TIMEOUT have none. Healing and restarting
+        are free.
+        """
         match effect:
             case Heal():
                 del self.partitions[fault]

@@ -26,7 +26,11 @@ class LiveSnapshot(Snapshot):
 
     @abstractmethod
     def launch(self, rng: RandomSource, uses_stubs: bool) -> LiveSnapshot:
-        """Build a new object, and return its state after `__init__`."""
+        """Build a new object, and return its state after `__init__`.
+
+        `rng` makes its random choices. With `uses_stubs`, the functions that its class replaces
+        during a check are replaced here too.
+        """
 
 
 class SocketLayout(NetworkCompiler):

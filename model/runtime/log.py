@@ -54,7 +54,11 @@ Encode = Callable[[Any], Any]
 
 
 def actor_of(action: str, arguments: Sequence[tuple[str, str]]) -> str:
-    """Return the node that performs a move."""
+    """Return the node that performs a move.
+
+    `arguments` are the move's (name, value) pairs. The actor is the first value, except that a
+    heartbeat ("hear") is handled by its receiver.
+    """
     by_name = dict(arguments)
     return by_name["to"] if action == "hear" else next(iter(by_name.values()), "")
 
@@ -65,6 +69,9 @@ def log_line(
     """Return a node's log line for a step, or None if none of its handlers ran.
 
     `move_action` names the move that the node performs, and is empty for other steps.
+
+    `events` are the step's handler calls, as (node, handler, arguments). `state` is the node's
+    state, and `encode` converts a message to JSON. The line's key "do" says what happened.
     """
     last = {}  # by handler, the arguments of its last call
     connections = {}
@@ -89,7 +96,13 @@ def log_line(
 def describe_calls(
     last: Mapping[str, tuple[Any, ...]], state: Any, move_action: str, encode: Encode
 ) -> dict[str, Any]:
-    """Return the required keys of a log line, given the last arguments of each handler."""
+    """Return the required keys of a log line, given the last arguments of each handler.
+
+    A step may run several handlers, so the first matching case names it in the key "do". A sender
+    of None is the environment, and a `Wish` asks to subscribe or unsubscribe. `move_action` names
+    the move that the node performs, if any. `state` tells a broker, which migrates, from a client,
+    which attaches. `encode` converts a message to JSON.
+    """
     match last:
         case {"opened": (to, _)}:
             return {"do": "migrate" if isinstance(state, BrokerNode) else "attach", "to": to}
@@ -145,6 +158,7 @@ class NodeConfig:
 
 def log_codec(layout: NodeLayout) -> LogCodec:
     """Return the log codec of a scenario or a user-defined network."""
+    # A `World` is a scenario. Its nodes keep the protocol's local state in `own`.
     if isinstance(layout, World):
         return LogCodec(
             encode=to_data,

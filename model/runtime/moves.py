@@ -52,7 +52,11 @@ class RuntimeMove:
 
 
 def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
-    """Return all moves of a scenario or network."""
+    """Return all moves of a scenario or network.
+
+    A network has repeating moves (`settles`), one-time moves (`moves`), optional moves (`may`),
+    faults, and the application actions of its nodes.
+    """
     if isinstance(layout, World):
         return [*scenario_runtime_moves(layout)]
     assert isinstance(layout, NetworkCompiler)
@@ -81,6 +85,7 @@ def runtime_moves(layout: NodeLayout) -> list[RuntimeMove]:
 
 
 def perform_action(_: object) -> object:
+    """Return ACT, the marker that lets the node choose one of its application actions."""
     return ACT
 
 
@@ -95,6 +100,7 @@ def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
         for move, cost, when_quiescent in moves(world)
     ]
     for move, kind, cost, when_quiescent in steps:
+        # An action without a `max_change` is never enabled.
         if move.max_change is not None:
             actor = actor_of(move.action, move.arguments)
             label = f"{move.action}({', '.join(value for _, value in move.arguments)})"
@@ -114,7 +120,11 @@ def scenario_runtime_moves(world: World) -> Iterator[RuntimeMove]:
 def network_runtime_move(
     compiler: NetworkCompiler, move: Any, kind: StepKind, cost: Any
 ) -> RuntimeMove:
-    """Wrap an environment action of a `Network` so that a live run can perform it."""
+    """Wrap an environment action of a `Network` so that a live run can perform it.
+
+    `move` is a built-in `Move` or a user's function. `kind` says whether it must eventually happen.
+    `cost` maps the budget to what remains after it, and is None if the move is free.
+    """
     if not isinstance(move, Move):
         name = str(getattr(move, "__name__", "happens"))
         return RuntimeMove(

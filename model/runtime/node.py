@@ -39,9 +39,11 @@ class LocalTcpExecution(StepExecution):
     """One node's share of a `TcpExecution`. Its sockets hold what the model keeps in slots."""
 
     def connection(self, node: str, other: str) -> int | None:
+        """Return the number of the node's newest connection to `other`, or None."""
         return self.values.get(("live", node, other))
 
     def apply_change(self, change: Change) -> Iterator[StepExecution]:
+        """Drop the links in `change.falls` and call `link_down`; then open links and inject."""
         for node, other in change.falls:
             self.values[node] = self.values[node].without_link(other)
         for node, other in change.falls:
@@ -49,6 +51,7 @@ class LocalTcpExecution(StepExecution):
         return self.open_and_inject(change, change.falls)
 
     def crash(self, name: str) -> Iterator[StepExecution]:
+        """Stop the node, and drop all its links except the one to itself."""
         self.values[name] = replace(self.values[name], links=frozenset({name}))
         return super().crash(name)
 
@@ -64,6 +67,12 @@ class NodeRunner:
         state: Any,
         origin: RestartOrigin | None = None,
     ) -> None:
+        """Run the node `name` of the network `layout`, starting from `state`.
+
+        `codec` encodes its log lines, and is None if it keeps no log. `origin` identifies the
+        initial state to which a restart returns. `is_live` says that the node is a real Python
+        object, which `launch` must build before its first step.
+        """
         self.name = name
         self.layout = layout
         self.codec = codec
@@ -76,7 +85,11 @@ class NodeRunner:
         self.needs_launch = self.is_live  # other nodes' initial states include their `start`
 
     def launch(self, rng: RandomSource, uses_stubs: bool) -> StepOutput:
-        """Build and start a class node. The model begins after that, so it is not logged."""
+        """Build and start a class node. The model begins after that, so it is not logged.
+
+        `rng` makes its random choices. With `uses_stubs`, the functions that its class replaces
+        during a check are replaced here too.
+        """
         self.needs_launch = False
         self.state = replace(self.state, node=self.state.node.launch(rng, uses_stubs))
         (execution,) = self.begin_step({}).call_branching(self.name, "start")
@@ -91,7 +104,11 @@ class NodeRunner:
         return None
 
     def begin_step(self, in_flight: InFlight) -> StepExecution:
-        """Return a step execution that holds only this node and its outgoing messages."""
+        """Return a step execution that holds only this node and its outgoing messages.
+
+        `in_flight` holds those messages by receiver. The slot ORIGIN says which initial state a
+        restart returns to, and ("live", node, peer) holds the number of a TCP connection.
+        """
         slots: dict[SlotName, Any] = {self.name: self.state, ORIGIN: self.origin}
         for other, number in self.connections.items():
             slots["live", self.name, other] = number
@@ -102,7 +119,11 @@ class NodeRunner:
     def handle(
         self, choose: Choose, event: str, *arguments: Any, connection: int | None = None
     ) -> StepOutput | None:
-        """Call a handler and commit the chosen outcome. Return None if it defers the event."""
+        """Call a handler and commit the chosen outcome. Return None if it defers the event.
+
+        `event` names the handler, and `choose` picks one of several outcomes. `connection` is the
+        number of the event's TCP connection, if any.
+        """
         if not self.state.up:  # a crashed node drops it
             return empty_output()
         execution = self.begin_step({})
@@ -112,7 +133,11 @@ class NodeRunner:
         return self.commit(choose(branches) if len(branches) > 1 else branches[0])
 
     def fire_timer(self, choose: Choose, name: str) -> StepOutput | None:
-        """Fire a timer. Return None if it is deferred or, without `latency`, has no effect."""
+        """Fire a timer. Return None if it is deferred or, without `latency`, has no effect.
+
+        `choose` picks one of several outcomes. An outcome has an effect if it changes the node,
+        sends something or resets another timer.
+        """
         if self.is_timed:
             return self.handle(choose, "timeout", name)
         branches = [*self.begin_step({}).call_branching(self.name, "timeout", name)]
@@ -145,7 +170,12 @@ class NodeRunner:
     def apply_move(
         self, effect: Any, in_flight: InFlight, move_action: str, choose: Choose
     ) -> StepOutput | None:
-        """Apply the node's part of a move. Return None if the node defers it."""
+        """Apply the node's part of a move. Return None if the node defers it.
+
+        `effect` is a `Change`, `Crash` or `Restart`. `in_flight` holds the node's outgoing messages
+        by receiver. `move_action` names the move for the log, and `choose` picks one of several
+        outcomes.
+        """
         execution = self.begin_step(in_flight)
         if isinstance(effect, Change):
             tells = [(to, self.layout.pack(message)) for to, message in effect.tells]
@@ -157,7 +187,12 @@ class NodeRunner:
         return self.commit(choose(options), move_action) if options else None
 
     def commit(self, execution: StepExecution, move_action: str = "") -> StepOutput:
-        """Adopt the node's new state, and return the step's sends and log line."""
+        """Adopt the node's new state, and return the step's sends and log line.
+
+        `move_action` names the move that the node performs, if any. The step's appends are sorted
+        by slot: a channel (node, receiver), "back" for messages that return undelivered, and "wish"
+        for requests to open or close links.
+        """
         before, self.state = self.state, execution.values[self.name]
         has_restarted = (self.name, "restart", ()) in execution.events
         output = StepOutput(
@@ -188,6 +223,7 @@ class NodeRunner:
 
 
 def reset_timers(execution: StepExecution) -> list[str]:
+    """Return the names of the timers that the step has restarted."""
     return [arguments[0] for _, event, arguments in execution.events if event == "reset_timer"]
 
 

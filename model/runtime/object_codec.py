@@ -33,6 +33,11 @@ class ObjectCodec(MessageCodec):
     """A codec that preserves the aliases and cycles within one message."""
 
     def __init__(self, known: Iterable[Any]) -> None:
+        """Accept the standard containers, and the classes and constants in `known`.
+
+        `encoded` (by address) and `decoded` hold the mutable objects seen so far in the current
+        message. `is_in_message` is set while one is being converted.
+        """
         super().__init__([*STANDARD_TYPES, *known])
         self.encoded_instance = self.encode_instance  # a cached result would hide aliases
         self.encoded: dict[int, tuple[int, Any, dict[str, Any]]] = {}  # number, object and data
@@ -73,7 +78,11 @@ class ObjectCodec(MessageCodec):
         return data
 
     def parts_of(self, value: Any) -> dict[str, Any]:
-        """Return the keys of an object's JSON form, with their values not yet encoded."""
+        """Return the keys of an object's JSON form, with their values not yet encoded.
+
+        A dict with ordinary string keys is written as it is. Otherwise "kind" names the class and
+        "of" holds a container's items. They become "$type" and "$of" if an attribute has that name.
+        """
         kind = type(value)
         if kind is dict and all(map(is_plain_key, value)):
             return {**value}
@@ -94,7 +103,12 @@ class ObjectCodec(MessageCodec):
         return {TYPE if "kind" in parts else "kind": self.names[id(kind)], **parts}
 
     def decode_part(self, data: Any) -> Any:
-        """Decode a value. An object is registered before it is filled, so cycles resolve."""
+        """Decode a value. An object is registered before it is filled, so cycles resolve.
+
+        "$same" refers to the earlier object with that "$id". The key "kind" or TYPE names the
+        class; without one, the data is a plain dict. Constants ("$ref") and immutable values are
+        left to the base class.
+        """
         if not isinstance(data, dict) or "$ref" in data:
             return super().decode(data)
         if "$same" in data:
@@ -141,7 +155,11 @@ def empty_instance(kind: Any) -> Any:
 
 
 def fill(value: Any, parts: dict[str, Any]) -> None:
-    """Give an empty instance the items and attributes that `parts_of` returned."""
+    """Give an empty instance the items and attributes that `parts_of` returned.
+
+    A container's items are under "of", or under "$of" if an attribute is called "of". Raises
+    AttributeError if a dataclass field is missing.
+    """
     if isinstance(value, deque):
         deque.__init__(value, (), parts.pop("$maxlen", None))
     if isinstance(value, CONTAINERS):

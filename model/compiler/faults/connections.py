@@ -30,6 +30,7 @@ class TcpExecution(StepExecution):
     """
 
     def connection(self, node: str, other: str) -> int:
+        """Return the node's number for its live connection to `other`, or its last ended one."""
         live = self.values["live", node, other]
         return int(self.values["ended", other, node][-1].number if live is None else live)
 

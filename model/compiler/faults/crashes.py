@@ -87,6 +87,7 @@ class Crashes(Fault):
         return move_outcomes(factory, Restart(node), slots)
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
+        """Make a crash or restart of node `u` read whether it has crashed under the budget."""
         return [recovering(u)] if purpose == "crash" else []
 
     def finish(self, execution: StepExecution) -> None:

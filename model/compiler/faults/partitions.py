@@ -52,6 +52,7 @@ class Partitions(Fault):
         return [("blocked", u, v) for u, v in move.directions() if v in peers[u]]
 
     def slots(self) -> Mapping[SlotName, Value]:
+        """Return a bit set of causes per direction, and STATUS: (budget left, active causes)."""
         return {**dict.fromkeys(self.flags, 0), STATUS: (self.net.partitions, 0)}
 
     def move_action(self, move: Move, cause: int = BY_MOVE) -> tuple[Act, Accesses] | None:

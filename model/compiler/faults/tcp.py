@@ -71,6 +71,7 @@ class Tcp(Fault):
         return [name for end in self.directions if u in end for name in direction_slots(*end)]
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
+        """Hold back a message that a partition blocks, or add the receiver's connection number."""
         u, v = channel
         if arrival.is_blocked:  # TCP retransmits, so the message is held
             return Disabled(f"no partition blocks {u}→{v}")

@@ -176,6 +176,7 @@ class Time(Fault):
         return {"send": [("fallen", u, v)], "relink": [(u, v)]}.get(purpose, [])  # type: ignore[return-value]
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
+        """Unwrap a message whose minimum latency has passed. At its maximum it is urgent."""
         timed = arrival.message
         if timed.earliest:
             return Disabled(f"the minimum latency from {channel[0]} to {channel[1]} has passed")

@@ -32,6 +32,7 @@ class TimerResets(Fault):
         return net.latency is None and bool(net.at_last or net.leads_to or net.rests)
 
     def finish(self, execution: StepExecution) -> None:
+        """Flip the bits of the timers that the step postponed; clear those of stopped timers."""
         resets = [event for event in execution.events if self.is_postponement(execution, event)]
         source = execution.source
         values = execution.values

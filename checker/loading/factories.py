@@ -55,6 +55,10 @@ def find_factory(module: ModuleType, file: str, requested: str, params: Collecti
     """Return the name of the module's network, or of the function that builds it.
 
     Of several, the one named after the module wins, then one that calls `Network` itself.
+
+    `requested` is the NAME of "FILE.py:NAME", or empty. `params` names the parameters that the user
+    has set. `file` is for messages. Raises ModelError if there is no network, or no single best
+    one.
     """
     members = vars(module)
     candidates = [name for name, value in members.items() if is_candidate(value, module)]
@@ -96,6 +100,7 @@ def is_candidate(value: object, module: ModuleType) -> bool:
     if function is None:
         return isinstance(value, Network)
     is_local = function.__module__ == module.__name__ or isinstance(value, partial)
+    # `main` and tests that reach a network only through a helper are taken to be its users.
     is_caller = function.__name__ == "main" or function.__name__.startswith("test_")
     return is_local and (is_direct(value) or (not is_caller and builds_network(value)))
 
@@ -109,7 +114,10 @@ def is_direct(value: object) -> bool:
 
 
 def builds_network(value: object) -> bool:
-    """Return whether a function refers to `Network`, directly or through the helpers it names."""
+    """Return whether a function refers to `Network`, directly or through the helpers it names.
+
+    This is a static guess from the names in the code and the return annotation. Nothing is called.
+    """
     queue = [function_of(value)]
     for function in queue:  # the queue grows during the loop
         if function is None or (function.__module__ or "").partition(".")[0] == "roamcheck":
@@ -130,6 +138,7 @@ def builds_network(value: object) -> bool:
 
 
 def missing_params(factory: object, provided: Collection[str]) -> list[str]:
+    """Return the names of the factory's parameters that have no default and are not provided."""
     parameters = signature(factory).parameters.values() if callable(factory) else ()
     required = (p.name for p in parameters if p.default is p.empty and p.kind not in VARIADIC)
     return [name for name in required if name not in provided]
@@ -155,7 +164,11 @@ def build_network(name: str, factory: Any, params: Mapping[str, object]) -> Netw
 
 
 def convert(name: str, factory: Any, key: str, value: object) -> object:
-    """Return the argument for parameter `key`, refusing text for a boolean or a number."""
+    """Return the argument for parameter `key`, refusing text for a boolean or a number.
+
+    `factory` is the function that builds the network, and `name` is its name in messages. A
+    `ParamText` is unparsed text from the command line, and is parsed here. Raises UsageError.
+    """
     parameters = signature(factory).parameters
     takes_any = any(p.kind is Parameter.VAR_KEYWORD for p in parameters.values())
     if key not in parameters and not takes_any:
@@ -163,6 +176,7 @@ def convert(name: str, factory: Any, key: str, value: object) -> object:
         raise UsageError(f"{name} has no parameter {key!r}; {choices}")
     types = expected_types(parameters[key]) if key in parameters else set()
     if isinstance(value, ParamText):
+        # Stored files record a value that is not a literal in this form.
         if value.startswith("<object "):
             raise UsageError(f"{key}={value} cannot be restored; pass the loaded model to replay()")
         # Without a declared type, the text "false" would silently count as true.

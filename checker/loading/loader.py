@@ -118,10 +118,15 @@ def without_unset(options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def is_python(target: object) -> bool:
+    """Return whether a target denotes a Python network, and not a TOML scenario or data file.
+
+    A `LocatedTarget` is one whose Python project is already known.
+    """
     if not isinstance(target, str):
         return isinstance(target, Network) or callable(target)
     if isinstance(target, LocatedTarget):
         return True
+    # A file name such as "ring.toml" also has the form of a dotted module name.
     is_data = target.endswith((".toml", ".jsonl", ".json")) or exists(target)
     return bool(FILE_TARGET.fullmatch(target) or (MODULE_TARGET.fullmatch(target) and not is_data))
 
@@ -160,6 +165,12 @@ def read_scenario(target: object) -> Scenario:
 def configure_scenario(
     target: object, params: Mapping[str, object] | None, options: dict[str, Any]
 ) -> System:
+    """Return the system for a TOML scenario. Raises UsageError for an invalid option.
+
+    `options` are the keywords of `load` that were set. A reading is an interpretation of an
+    ambiguous passage in the papers: "reading" holds single choices, and "readings" names a set of
+    them. "mutant" names a planted bug. `params` must be empty.
+    """
     from roamcheck.checker.pubsub.config import make_config
     from roamcheck.checker.pubsub.system import ScenarioSystem
 
@@ -213,6 +224,7 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
         project, file, requested = locate(target)
         module = project.import_model()
         for key, value in params.items():
+            # The model has a fresh copy of each hidden module, so its classes are not the caller's.
             if top_level(type(value).__module__) in project.hidden:
                 raise UsageError(
                     f"the class of parameter {key} may be out of date: its file has changed;"
@@ -256,6 +268,9 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     """Parse a trace file and return it with the system in which it was recorded.
 
     Reading a trace never runs code, so the trace of a network needs its `target`.
+
+    A trace of a TOML scenario contains the scenario. For a network, several variants of the system
+    are tried, and the first that has the trace's initial state is chosen.
     """
     from roamcheck.checker.pubsub import trace_format
 
@@ -277,6 +292,7 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
     variants = [system]
     if "world" not in recording.inputs and not isinstance(target, System):
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
+    # The flag RELINKS builds the model for nodes that open or close links.
     variants += [variant.with_branch_limits({RELINKS: 1}) for variant in variants]
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
@@ -287,7 +303,12 @@ def load_recording(path: str, target: Target | None = None) -> tuple[System, Rec
 
 
 def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:
-    """Return the system with what the search that wrote a trace had learned about it."""
+    """Return the system with what the search that wrote a trace had learned about it.
+
+    `inputs` comes from the trace's header. Each fact is set as a flag in the system's branch
+    limits: how duplicate messages are modelled, the unit of time, and the node classes whose dict
+    order is part of the state. Step indices and states depend on them.
+    """
     learned = [EXPLICIT if inputs.get("explicit_duplicates") else PERSISTENT]
     if tick := inputs.get("tick_microseconds"):
         learned.append(f"{TICK_DIVIDES}{tick}")
@@ -306,6 +327,10 @@ def with_needed_exclusions(
     """Exclude the exceptions at `places`, as the recording search did, if the trace needs that.
 
     An exception in `start` or behind a synchronous link hides the other branches of its step.
+
+    `places` are the source locations of the exceptions whose steps that search pruned. The
+    exclusion is kept only if the trace replays with it, and gives a different result than without
+    it.
     """
 
     def replayed_text(variant: NetworkSystem) -> str | None:
@@ -319,6 +344,12 @@ def with_needed_exclusions(
 
 
 def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:
+    """Return the system in which to replay the scenario trace at `path`. Raises UsageError.
+
+    `config` is the scenario and options stored in the trace. A `target` replaces the stored
+    scenario, but keeps the recorded options and the budgets for lost and repeated messages. A
+    `target` that is already loaded is returned unchanged.
+    """
     from roamcheck.checker.pubsub.system import ScenarioSystem
 
     if is_python(target) or isinstance(target, NetworkSystem):
@@ -339,6 +370,11 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
 
 
 def system_for_network_trace(path: str, inputs: Mapping[str, Any], target: Any) -> NetworkSystem:
+    """Load `target` with the parameters, world and loss budget of the trace at `path`.
+
+    `inputs` comes from the trace's header; its "set" holds the parameters as text. A system that is
+    already loaded keeps its own settings. Raises UsageError if the trace is of another network.
+    """
     if isinstance(target, NetworkSystem):
         return replace(target, selected=(), branch_limits={})
     name = inputs["network"]
@@ -358,6 +394,7 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     if isinstance(recording, network_format.NetworkRecording):
         recorded = recording.inputs.get("model_digest")
         current = system.digest()
+        # Commands that follow single executions record their traces with unbounded queues.
         if recorded and current and recorded not in (current, system.without_capacity().digest()):
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
@@ -375,6 +412,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
         raise UsageError("logs are validated in the real world; load the model with world='real'")
     path = folder / networks.LOG_MANIFEST
     manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
+    # Only the logs of a Python network have that manifest, so these are a scenario's.
     if manifest is None:
         stored = folder / formats.SCENARIO_MANIFEST
         if target is None and not stored.is_file():
@@ -386,6 +424,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
     losses = manifest.get("losses", 0)
     if not isinstance(params, dict) or not isinstance(losses, int):
         raise FileError(f'{path}: expected an object such as {{"set": {{}}, "losses": 0}}')
+    # The recorded parameters are defaults. A network that is already built takes none.
     if not isinstance(target, Network | System):
         options["params"] = {**as_params(params), **(options.get("params") or {})}
     return load(target, **options).on_sockets().deployment.allowing_losses(losses)

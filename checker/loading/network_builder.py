@@ -64,16 +64,28 @@ class BuildableNetwork(System):
 
 
 class NetworkBuilder(ModelBuilder):
+    """Compiles a network, and compiles it again when a search refutes one of its assumptions.
+
+    A class node is an ordinary mutable Python object. `lowering` turns those into immutable values.
+    """
+
     system: BuildableNetwork
 
     def __init__(self, system: BuildableNetwork) -> None:
+        """Start with nothing compiled."""
         self.system = system
         self.compiler: NetworkCompiler | None = None  # of the latest model
         self.lowering: Lowering | None = None  # its class nodes, if it has any
         self.model: Model | None = None  # only while `with_layout` runs
-        self.reactions: dict[Any, Any] = {}  # of frozen nodes, so that a rebuild repeats no call
+        # The memoized handler calls of immutable nodes, kept so that a rebuild repeats none.
+        self.reactions: dict[Any, Any] = {}
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        """Return `use(model, layout)`, where `layout` maps nodes and links to parts of the state.
+
+        If `use` raises RebuildModel, the model is compiled again and `use` is repeated. Other
+        exceptions from the user's code become a ModelError.
+        """
         with self.system.imports():
             if self.lowering is not None:  # the caller may have changed globals since the last use
                 self.lowering.nodes.guards.rebase()
@@ -94,7 +106,12 @@ class NetworkBuilder(ModelBuilder):
                 self.reactions = {}
 
     def learn(self, reason: RebuildModel) -> None:
-        """Replace the system by one whose model will not raise `reason` again."""
+        """Replace the system by one whose model will not raise `reason` again.
+
+        The reasons are: a step has more outcomes than its limit, a node opens or closes a link
+        ("dialling"), the declared symmetry cannot be used, or the steps that raise at some place
+        are to be pruned.
+        """
         system = self.system
         match reason:
             case BranchLimitExceeded(args=(int(needed), str(key))):
@@ -121,7 +138,9 @@ class NetworkBuilder(ModelBuilder):
             self.compiler = self.new_compiler()
             model = compile_model(self.compiler, system.name, system.excluded_failures)
             model = restricted(model, system.selected)
+            # The engines keep their memo tables in `learned`, for the next search of this model.
             self.model = replace(model, hints=replace(model.hints, learned={}))
+        # Steps were found to have more outcomes, which adds steps but changes no state.
         elif self.compiler.branch_limits != system.branch_limits:
             self.model = self.compiler.with_more_steps(self.model, system.branch_limits)
         return self.model, self.compiler
@@ -135,7 +154,12 @@ class NetworkBuilder(ModelBuilder):
         self.model = None
 
     def new_compiler(self) -> NetworkCompiler:
-        """Return a compiler for the current system. It reuses earlier handler calls."""
+        """Return a compiler for the current system. It reuses earlier handler calls.
+
+        Blueprints describe class nodes, which are mutable objects. A network that has some is first
+        rewritten by `Lowering` into one of immutable nodes. `has_dialling` says that nodes open or
+        close links.
+        """
         system = self.system
         limits = system.branch_limits
         has_dialling = RELINKS in limits
@@ -153,6 +177,7 @@ class NetworkBuilder(ModelBuilder):
         return self.make_compiler(self.lowering.network, limits, has_dialling, self.lowering.views)
 
     def make_compiler(self, *arguments: Any) -> NetworkCompiler:
+        """Return `NetworkCompiler(*arguments)`, or its variant for symmetry reduction."""
         if not self.uses_symmetry:
             return NetworkCompiler(*arguments)
         from roamcheck.checker.engines.symmetry.reduction import symmetric_compiler
@@ -160,10 +185,12 @@ class NetworkBuilder(ModelBuilder):
         return symmetric_compiler(self.lowering, self.system.selected, *arguments)
 
     def verify(self) -> None:
+        """Finish the deferred checks of class nodes. Raises ModelError or RebuildModel."""
         if self.lowering is not None:
             self.lowering.verify()
 
     def merge_dict_orders(self, merges: bool) -> None:
+        """Choose whether states of class nodes that differ only in dict order count as one."""
         if self.system.network.blueprints():
             # A system that came with a trace has the limits and exclusions of another search.
             self.system = replace(
@@ -171,6 +198,7 @@ class NetworkBuilder(ModelBuilder):
             )
 
     def allow_symmetry(self, obstacle: str | None) -> None:
+        """Use the declared symmetry, unless `obstacle` says why the search cannot."""
         self.system = replace(self.system, symmetry_obstacle=obstacle)
 
     @property
@@ -178,6 +206,7 @@ class NetworkBuilder(ModelBuilder):
         return bool(self.system.network.symmetric) and not self.system.symmetry_obstacle
 
     def symmetric_model(self, model: Model) -> Model | None:
+        """Return the model prepared for symmetry reduction, or None if that is not used."""
         if not self.uses_symmetry or self.compiler is None:
             return None
         from roamcheck.checker.engines.symmetry.reduction import symmetric_model
@@ -185,6 +214,7 @@ class NetworkBuilder(ModelBuilder):
         return symmetric_model(model, self.compiler)
 
     def can_exclude(self, error: BaseException) -> bool:
+        """Return whether `error` has a known source location whose steps are not pruned yet."""
         return place_of(error) not in (None, *self.system.excluded_failures)
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
@@ -192,6 +222,7 @@ class NetworkBuilder(ModelBuilder):
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
 
     def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the class nodes use, by name."""
         if self.lowering is None:
             return {}
         return library_hashes(self.lowering.nodes.findings.packages)
@@ -214,9 +245,14 @@ def restricted(model: Model, selected: Sequence[str]) -> Model:
 
 
 def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> StateConstraints:
-    """Return the network's state constraints."""
+    """Return the constraints beyond which states are not explored.
+
+    They come from the network's faults and its `within` function. If `excluded_failures` lists
+    source locations of exceptions, a state in which a node has raised there is out of bounds too.
+    """
 
     def has_not_failed(values: tuple[Any, ...]) -> Violation | None:
+        # The predicate reads one slot, that of a node. A `Snapshot` is a frozen class node.
         node = values[0].node
         return OUTSIDE_CONSTRAINT if isinstance(node, Snapshot) and node.has_failed else None
 
@@ -234,7 +270,10 @@ def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) 
 def compile_model(
     compiler: NetworkCompiler, name: str, excluded_failures: Sequence[str] = ()
 ) -> Model:
-    """Return the network's transition system with its properties. Raises ModelError."""
+    """Return the network's transition system with its properties. Raises ModelError.
+
+    `excluded_failures` are source locations of exceptions; the search does not go past those.
+    """
     properties = tuple(compile_properties(compiler))
     bounds = compile_bounds(compiler, excluded_failures)
     try:

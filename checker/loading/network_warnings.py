@@ -24,7 +24,11 @@ def network_warnings(
     compiler: NetworkCompiler | None,
     lowering: Lowering | None,
 ) -> Iterator[str]:
-    """Yield the warnings for a search, given the compiler and class nodes that it used."""
+    """Yield the warnings for a search, given the compiler and class nodes that it used.
+
+    `exploration` is the outcome of an exhaustive search. `lowering` holds the nodes that are
+    mutable Python objects. Each argument is None if there is no such thing.
+    """
     for prop in () if model is None else model.properties:
         if prop.vacuity_note and not prop.predicates:
             yield f"{prop.name} was never evaluated: {prop.vacuity_note}"
@@ -36,6 +40,7 @@ def network_warnings(
         yield from compiler.handler_warnings()
     if lowering is not None:
         yield from lowering.cost_notes()
+        # These warn of missed violations, which is moot if every property has a trace.
         if not verdicts or not all(map(path_of, verdicts.values())):
             yield from lowering.warnings()
     if compiler is not None and holding:
@@ -44,6 +49,7 @@ def network_warnings(
                 yield f"{name} was {scope}: a parameter named after a node is that node"
         if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
             yield 'overlapping reconnects were not explored; use transport="tcp"'
+        # One example is enough.
         for node, peer in islice(compiler.deferred_timers.items(), 1):
             yield (
                 f"the timer of {node} for {peer} fired only while no message was in flight"
@@ -53,13 +59,17 @@ def network_warnings(
 
 
 def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
-    """Yield the moves that never happen, and the properties that hold vacuously or only in part."""
+    """Yield the moves that never happen, and the properties that hold vacuously or only in part.
+
+    A move is a step of the environment, or an optional action. `exploration` must be complete.
+    """
     unfired = set(exploration.unfired)
     for index, step in enumerate(model.steps):
         arguments = dict(step.arguments)
         if (
             index in unfired
             and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
+            # "way" marks a further outcome of a step, and "budget" a fault that is injected.
             and not {"way", "budget"} & arguments.keys()
             # Nodes of one class often differ in whether they ever have an action.
             and not (step.action == "act" and exploration.steps_by_action["act"])

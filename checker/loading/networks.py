@@ -44,6 +44,8 @@ FAULT_OPTIONS = ("transport", "crashes", "partitions", "disconnects", "capacity"
 
 @dataclass(frozen=True, repr=False)
 class NetworkSystem(BuildableNetwork):
+    """A user's `Network` with the name, parameters and files that it was loaded from."""
+
     factory_name: str = UNNAMED
     params: Mapping[str, str] = field(default_factory=dict)  # as `--set` takes them
     project: Project | None = None  # None: the network was passed as an object
@@ -64,10 +66,12 @@ class NetworkSystem(BuildableNetwork):
         return {name: json_value(getattr(self.network, name)) for name in ASSUMPTIONS}
 
     def fault_options(self) -> dict[str, Any]:
+        """Return the network's fault keywords that differ from their defaults, as JSON."""
         values = {name: getattr(self.network, name) for name in FAULT_OPTIONS}
         return {name: json_value(v) for name, v in values.items() if v != getattr(Network, name)}
 
     def fault_model(self) -> list[str]:
+        """Return a phrase for the assumptions about channels, then the phrases for other faults."""
         validate_keywords(self.network)
         return [listed(self.assumptions()), *fault_model(self.network, self.branch_limits)]
 
@@ -126,6 +130,7 @@ class NetworkSystem(BuildableNetwork):
     # ---- derived systems -------------------------------------------------------------------------
 
     def select(self, properties: Sequence[str]) -> Self:
+        """Return the system restricted to `properties`, without limits learned by past searches."""
         return replace(self, selected=tuple(properties), branch_limits={}) if properties else self
 
     def assuming(self, **assumptions: Any) -> Self:
@@ -150,6 +155,7 @@ class NetworkSystem(BuildableNetwork):
 
     @contextmanager
     def imports(self) -> Iterator[None]:
+        """Make the model's own modules importable, and time out user code that does not return."""
         project = self.project or self.import_context
         with nullcontext() if project is None else project.imports(), watch_user_code():
             yield
@@ -160,6 +166,7 @@ class NetworkSystem(BuildableNetwork):
 
     @property
     def trace_files(self) -> TraceFiles:
+        """How this system's traces and its Hypothesis example database are named and encoded."""
         # Hypothesis deletes examples that pass, so other models and settings must not see them.
         module = None if self.project is None else self.project.module_name
         suffix = json_digest([module, self.settings(), self.selected])[:8]
@@ -182,18 +189,23 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
         "set": dict(system.params),
         "world": system.world,
         "losses": json_value(system.network.losses) if system.overrides_losses else None,
+        # A hash of the model file's path.
         "origin": None if system.project is None else json_digest(system.project.origin)[:16],
+        # How duplicate messages are modelled, which changes the model's steps.
         "explicit_duplicates": not any(
             step.needs_effect and step.action == "deliver" for step in trace.model.steps
         ),
         "model_digest": system.digest(),
     }
+    # Only class nodes (mutable Python objects) have blueprints.
     if system.network.blueprints():
         inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
     if (tick := model_tick(trace.model)) is not None:
         inputs["tick_microseconds"] = tick
+    # The source locations of the exceptions whose steps the search pruned.
     if system.excluded_failures:
         inputs["excluded_failures"] = system.excluded_failures
+    # States that differ only in dict order were merged, except for these node classes.
     if system.merges_dicts:
         inputs["keeps_dict_order"] = sorted(kept_orders(trace))
     return network_format.dumps(trace, inputs)
@@ -201,9 +213,16 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
 
 @dataclass(frozen=True)
 class NetworkDeployment(Deployment):
+    """What the commands that run a Python network on sockets need to know about it."""
+
     system: NetworkSystem
 
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return what each node's process needs, by name. Monitors get no process.
+
+        Raises UsageError for a `mutant` (a planted bug, which only scenarios have), and for
+        `at_once` links, which deliver within the sending step.
+        """
         from roamcheck.model.runtime.live import SocketLayout
         from roamcheck.model.runtime.log import NodeConfig, log_codec
 
@@ -221,6 +240,7 @@ class NetworkDeployment(Deployment):
             config = NodeConfig(layout, states, log_codec(layout), format_error=format_error)
             return {node: config for node in layout.nodes if node not in layout.monitors}
 
+        # Without blueprints, all nodes are immutable values and none is a mutable object.
         if not network.blueprints():
             # The model is built only so that its mistakes are reported as by `check`.
             system = self.system.with_branch_limits({RELINKS: 1})
@@ -242,17 +262,20 @@ class NetworkDeployment(Deployment):
         return system.assuming(losses=count) if count > system.network.losses else system
 
     def log_manifest(self) -> tuple[str, str]:
+        """Return the name and text of the file that identifies the model in a log folder."""
         system = self.system
         data: dict[str, object] = {
             "format": formats.NETWORK,
             "network": system.name,
             "set": dict(system.params),
         }
+        # ALL is infinity, which JSON cannot hold.
         if system.network.losses < ALL:
             data["losses"] = system.network.losses
         return LOG_MANIFEST, json.dumps(data) + "\n"
 
     def alternatives(self) -> Iterator[tuple[str, NetworkSystem]]:
+        """Yield variants of the system under other assumptions, each after a text of the change."""
         for keywords in alternative_keywords(self.system.network):
             changes = (f"{name} = {json_value(value)}" for name, value in keywords.items())
             yield " and ".join(changes), self.system.assuming(**keywords)
@@ -264,11 +287,13 @@ def listed(values: Mapping[str, Any]) -> str:
 
 def kept_orders(trace: Trace) -> set[str]:
     """Return the names of the node classes whose dict order is part of the trace's states."""
+    # `vectors[0]` is the initial state. A `Snapshot` in it is a frozen class node.
     nodes = (getattr(value, "node", None) for value in trace.vectors[0])
     return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
 
 
 def json_value(value: object) -> object:
+    """Return a setting as JSON data. The unlimited budget ALL becomes the string "ALL"."""
     if isinstance(value, Mapping):
         return {str(key): json_value(part) for key, part in value.items()}
     if isinstance(value, tuple | list):

@@ -33,6 +33,7 @@ class Project:
     """A model file, the folders from which it imports, and the modules loaded from them."""
 
     def __init__(self, path: Path, module_name: str, roots: Sequence[Path]) -> None:
+        """Describe the model file `path`, which is imported as `module_name` from `roots`."""
         self.path = path  # of the model file
         self.module_name = module_name
         self.origin = str(path)  # identifies the model in traces, even if `path` is a copy
@@ -51,6 +52,7 @@ class Project:
         path = Path(file).resolve()
         # A relative import shows that the folder is a package even without an __init__.py.
         depth = max((getattr(node, "level", 0) for node in import_statements(path)), default=0)
+        # Walk up through the enclosing packages. A folder with a dot in its name cannot be one.
         root = path.parent
         packages: list[str] = []
         while root.name and "." not in root.name:
@@ -61,6 +63,7 @@ class Project:
         is_package = path.stem == "__init__" and packages
         name = ".".join(packages if is_package else [*packages, path.stem.replace(".", "_")])
         project = cls(path, name, [root])
+        # The file's own folder is searched early only if it shadows no standard module.
         if not any(file.stem in sys.stdlib_module_names for file in path.parent.glob("*.py")):
             project.roots.append(str(path.parent))  # for `import sibling` inside a package
         project.fallback_roots.insert(0, str(path.parent))
@@ -79,7 +82,12 @@ class Project:
 
     @contextmanager
     def imports(self) -> Iterator[None]:
-        """Make the project's modules importable, and restore the caller's afterwards."""
+        """Make the project's modules importable, and restore the caller's afterwards.
+
+        On entry, the caller's modules that clash with `self.modules` or lie in a package of
+        `self.hidden` are set aside. On exit, the user's newly imported modules move from
+        `sys.modules` to `self.modules`.
+        """
         if self.is_active:
             yield
             return
@@ -102,6 +110,7 @@ class Project:
             yield
         finally:
             new = {name: sys.modules[name] for name in sys.modules.keys() - before}
+            # A new submodule of a package that the caller had imported stays with the caller.
             self.modules |= {
                 n: m for n, m in new.items() if self.owns(n, m) and top_level(n) not in before
             }
@@ -136,6 +145,7 @@ class Project:
             and self.owns(file.stem, other)
             and is_outdated(other, file)
         }
+        # If any imported copy is stale, hide them all, so that the model imports afresh.
         if shadowed or any(is_outdated(sys.modules.get(n), file) for n, file in files.items()):
             self.hidden |= {*map(top_level, files), *shadowed} - NEVER_HIDDEN
         self.sources = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
@@ -173,6 +183,7 @@ class Project:
     def find_sources(self) -> dict[str, Path]:
         """Return the user's files that the model imports, transitively, also inside functions."""
         search_path = [*self.roots, *sys.path, *self.fallback_roots]
+        # A model file with the name of a standard module is imported with "_" appended.
         is_standard = self.module_name in sys.stdlib_module_names
         first = f"{self.module_name}_" if is_standard else self.module_name
         files = {first: self.path}
@@ -208,6 +219,7 @@ def is_outdated(module: ModuleType | None, file: Path) -> bool:
     imported = vars(module).get("__file__")
     if not imported or Path(imported).resolve() != file.resolve():
         return True
+    # When the module was imported is unknown, so any edit since roamcheck's import counts.
     return file.stat().st_mtime >= roamcheck._IMPORT_TIME
 
 
@@ -244,6 +256,7 @@ def imported_names(module: str, path: Path) -> Iterator[str]:
     for node in import_statements(path):
         base = []
         if isinstance(node, ast.ImportFrom):
+            # `level` counts the leading dots: one is this package, and each further one a parent.
             base = package[: len(package) - node.level + 1] if node.level else []
             base += node.module.split(".") if node.module else []
         targets += [base + alias.name.split(".") for alias in node.names]

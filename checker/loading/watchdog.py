@@ -47,7 +47,11 @@ class CallTimeout(BaseException):
 
 @dataclass(eq=False)
 class WatchedBlock:
-    """One active `watch_user_code` block."""
+    """One active `watch_user_code` block.
+
+    `thread` identifies the thread that runs it, and `timeout` is in seconds. `failure` is the error
+    message once a call has timed out.
+    """
 
     thread: int
     timeout: float
@@ -70,6 +74,7 @@ class Watchdog:
                 self.is_running = True
 
     def restart_after_fork(self) -> None:
+        """Start a new thread in a forked child, which inherits no thread but maybe a held lock."""
         self.lock = threading.Lock()
         self.is_running = False
         self.start()
@@ -120,7 +125,13 @@ def configured_timeout() -> float:
 
 
 def sample(watches: list[WatchedBlock], previous: dict[FrameType, float]) -> dict[FrameType, float]:
-    """Return the age in seconds of each running user call, and interrupt those that are overdue."""
+    """Return the age in seconds of each running user call, and interrupt those that are overdue.
+
+    A call is identified by its outermost frame of user code, `frames[0]`. `previous` is the result
+    of the last sample; a call that it lacks gets the age 0. `watches` are the active blocks that
+    have a timeout, innermost last. A warning is logged once if a block goes on long after its
+    timeout.
+    """
     ages = {}
     for thread, frames in user_calls().items():
         age = ages[frames[0]] = previous.get(frames[0], -SAMPLE_INTERVAL) + SAMPLE_INTERVAL
@@ -151,7 +162,12 @@ def user_calls() -> dict[int, list[FrameType]]:
 
 
 def user_frames(top: FrameType) -> list[FrameType]:
-    """Return the frames of user code that the model has called, outermost first."""
+    """Return the frames of user code that the model has called, outermost first.
+
+    `top` is a thread's innermost frame. A frame counts if the nearest roamcheck frame outside it
+    belongs to a package in CALLERS. The result is empty while such code is in a debugger or an
+    import, since that time does not count.
+    """
     frames: list[FrameType] = []
     is_in_model = False
     for frame, _ in reversed([*walk_stack(top)]):
@@ -167,6 +183,7 @@ def user_frames(top: FrameType) -> list[FrameType]:
 
 
 def describe(frames: list[FrameType], timeout: float) -> str:
+    """Return the timeout message. `frames` are the user's frames, the stuck call first."""
     names = [*dict.fromkeys(frame.f_code.co_qualname for frame in frames)][:MAX_FRAMES_NAMED]
     callees = f" (it is in {' > '.join(names[1:])})" if names[1:] else ""
     code = frames[0].f_code
@@ -183,6 +200,7 @@ def interrupt(thread: int, message: str) -> None:
 
     error = type("CallTimeout", (CallTimeout,), {"message": message})  # the C API takes a class
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(error))
+    # A blocking call delays the exception. In the main thread, a signal ends that call.
     is_main = thread == threading.main_thread().ident
     if is_main and WAKE_SIGNAL is not None and signal.getsignal(WAKE_SIGNAL) is wake:
         signal.pthread_kill(thread, WAKE_SIGNAL)

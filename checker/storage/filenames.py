@@ -25,6 +25,7 @@ def log_file_name(node: str) -> str:
 
 
 def _shorten(stem: str) -> str:
+    """Return the stem, or, if it is too long for a file name, its start and a hash of it all."""
     if len(stem.encode()) <= MAX_STEM_BYTES:
         return stem
     return f"{stem[:40]}-{sha256(stem.encode()).hexdigest()[:8]}"

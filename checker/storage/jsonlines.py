@@ -38,5 +38,6 @@ def without_comments(data: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def is_comment(line: str) -> bool:
+    """Return whether a line is a JSON object whose keys all begin with COMMENT_PREFIX."""
     data = parse_object(line) if f'"{COMMENT_PREFIX}' in line else None
     return data is not None and not without_comments(data)

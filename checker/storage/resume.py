@@ -62,7 +62,12 @@ def require_resumable(
     kind: str,
     resume: bool,
 ) -> None:
-    """Raise FileError without `resume`, or if the model or the options differ."""
+    """Raise FileError without `resume`, or if the model or the options differ.
+
+    `stored` holds the inputs of the results in `folder`, and `current` those of this run. `kind`
+    names the results in messages, such as "sweep". The entry SOURCES has a hash for each module of
+    the model.
+    """
     if difference := _first_difference(stored, current):
         if difference.startswith(SOURCES) and (edits := _describe_edits(stored, current)):
             raise FileError(
@@ -116,6 +121,7 @@ def _describe_edits(stored: Mapping[str, object], current: Mapping[str, object])
 
 
 def _first_difference(stored: Mapping[str, object], current: Mapping[str, object]) -> str | None:
+    """Describe the first key, possibly nested, whose values differ; None if there is none."""
     for key in {**current, **stored}:
         old, new = stored.get(key), current.get(key)
         if old == new:

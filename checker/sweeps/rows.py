@@ -41,6 +41,10 @@ class JobLimits:
     max_steps: int = 200  # per run
 
     def sampling(self, seed: int) -> SamplingOptions:
+        """Return the options of one random search.
+
+        `compare=0` skips the breadth-first search for the length of a shortest counterexample.
+        """
         return SamplingOptions(
             self.strategy, examples=self.examples, max_steps=self.max_steps, seed=seed, compare=0
         )

@@ -36,6 +36,10 @@ class Stats:
 
     @classmethod
     def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
+        """Return the statistics of an exhaustive search.
+
+        `bounds` describes the model's state constraints, and is kept only if they pruned something.
+        """
         counts = exploration.counts
         return cls(
             states=counts.states,

@@ -28,7 +28,11 @@ UNCHECKED_REASONS = {
 
 
 def premises_of(model: Model) -> dict[str, Property]:
-    """Return, by property name, the auxiliary property that detects its premise."""
+    """Return, by property name, the auxiliary property that detects its premise.
+
+    A premise is the condition under which a property demands anything. The auxiliary property is
+    violated where the premise is met, so if it holds, the original holds vacuously.
+    """
     return {
         prop.name: replace(
             prop, name=f"({prop.name} is tested)", predicates=prop.premise, required=False
@@ -48,7 +52,12 @@ def with_premises(model: Model) -> Model:
 def explore_with_vacuity(
     explore: Callable[..., Exploration], model: Model, **options: Any
 ) -> Exploration:
-    """Run `explore`; mark vacuous properties, and make those never evaluated unknown."""
+    """Run `explore`; mark vacuous properties, and make those never evaluated unknown.
+
+    A property holds vacuously if its premise, the condition under which it demands anything, is
+    never met. The search gets an auxiliary property for each premise, which is violated where the
+    premise is met. They are removed from the result.
+    """
     premises = premises_of(model)
     exploration = explore(with_premises(model), **options)
     # A complete search of a model with a built-in bound returns HoldsWithin.
@@ -58,6 +67,7 @@ def explore_with_vacuity(
         for name in (MOVES_COMPLETED.name, *(premise.name for premise in premises.values()))
         if not isinstance(exploration.verdicts[name], holding)
     }
+    # By kind of property: whether the search met any state or execution that it applies to.
     was_evaluated = {
         PropertyKind.EVERY_STATE: True,
         PropertyKind.QUIESCENT: exploration.counts.quiescent > 0,

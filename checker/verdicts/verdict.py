@@ -159,6 +159,12 @@ def decide_verdicts(
     """Return each property's verdict, given a search's counterexamples and extent.
 
     A property whose kind is not in `supports` was never evaluated, so it is unknown.
+
+    `complete` says that every reachable state was explored, and `failed` is the exception that
+    ended the search, if any. `reduced` says that a reduction skipped states. `vacuous` names the
+    properties whose premise was never met. `has_fair_execution` is false if every fair execution
+    leaves the model's bounds. `model.bound` describes a limit built into the model, to which a
+    verdict is then restricted.
     """
 
     def verdict(prop: Property) -> Verdict:
@@ -256,6 +262,7 @@ class StepFailed(Exception):
     def __init__(
         self, step: Step, index: int, initial: int, steps: tuple[int, ...], cause: Exception
     ) -> None:
+        """`initial` indexes the model's initial states; `index` and `steps` index its steps."""
         super().__init__(f"{step} raised {type(cause).__name__} after {len(steps)} steps: {cause}")
         self.step = step
         self.index = index  # in model.steps

@@ -43,6 +43,7 @@ class ScenarioError(UsageError):
     """An invalid scenario. `str()` gives one line: `FILE:LINE: PROBLEM; HINT`."""
 
     def __init__(self, where: str, line: int | None, problem: str, hint: str) -> None:
+        """`where` names the file, `line` is None if unknown, and `hint` says how to fix it."""
         super().__init__(where, line, problem, hint)
         self.where = where
         self.line = line
@@ -162,6 +163,7 @@ class Assumptions:
 
         It sets when disconnects are detected (`notice`) and messages are returned (`bounce`).
         """
+        # The first preset is the default.
         world = self.world or next(iter(WORLDS))
         defaults = WORLDS[world]
         return replace(
@@ -228,6 +230,10 @@ class Scenario:
         return tuple(s.name for s in self.subscribers if s.name in sources)
 
     def required_format(self) -> str:
-        """Return the oldest file format that can express the scenario."""
+        """Return the oldest file format that can express the scenario.
+
+        Version 2 is needed for a subscriber that also publishes, and for the replay of missed
+        events by timestamp. `FORMAT` is version 1.
+        """
         is_newer = self.publishing_subscribers() or ("replay", SINCE_TIMESTAMP) in self.readings
         return formats.SCENARIO if is_newer else FORMAT

@@ -37,6 +37,7 @@ def read_expectations(value: object) -> tuple[Expectation, ...]:
 
 
 def _read_expectation(path: KeyPath, value: object) -> Expectation:
+    """Parse one table of expected verdicts. `path` is its location in the file, for errors."""
     table = Table(path, value, ("protocol", "readings", *PROPERTIES))
     return Expectation(
         table.optional_name("protocol"),
@@ -46,6 +47,7 @@ def _read_expectation(path: KeyPath, value: object) -> Expectation:
 
 
 def _read_expected(table: Table, name: str) -> Expected:
+    """Parse the verdict for property `name`: "holds", "violated" or {violated-within = STEPS}."""
     value = table.get(name)
     path = (*table.path, name)
     if isinstance(value, dict):
@@ -61,7 +63,11 @@ def _read_expected(table: Table, name: str) -> Expected:
 def check_expectations(
     expect: tuple[Expectation, ...], default_protocol: str, protocols: Collection[str] | None
 ) -> None:
-    """Raise FieldError for an unknown protocol or a repeated (protocol, readings) pair."""
+    """Raise FieldError for an unknown protocol or a repeated (protocol, readings) pair.
+
+    `readings` names a set of interpretations of the papers. An entry without a protocol has
+    `default_protocol`. `protocols` are the known names; None accepts any.
+    """
     seen: dict[tuple[str, str | None], int] = {}
     for number, expectation in enumerate(expect):
         path: KeyPath = ("expect", number) if len(expect) > 1 else ("expect",)

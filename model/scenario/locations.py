@@ -28,7 +28,11 @@ _KEY_PART: Final = re.compile(r"""[A-Za-z0-9_-]+|"[^"]*"|'[^']*'""")
 
 
 def to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> ScenarioError:
-    """Add the file, line and key to an error: `[subscribers.s3] at = "b9": no such broker`."""
+    """Add the file, line and key to an error: `[subscribers.s3] at = "b9": no such broker`.
+
+    `where` names the file, `text` is its source and `data` its parsed form. `problem.path` holds
+    the keys and list indices that lead to the offending value, as in ("moves", 2, "to").
+    """
     path = problem.path
     # Identify a move by its id, if it has a valid one.
     if path[:1] == ("moves",) and len(path) > 1 and isinstance(data["moves"][path[1]], Mapping):
@@ -38,6 +42,7 @@ def to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> 
             move_id if isinstance(move_id, str) and NAME.fullmatch(move_id) else path[1],
             *path[2:],
         )
+    # The first `depth` parts are shown as a [header], unless the value stands in its place.
     depth = HEADER_DEPTH.get(str(path[0]), 0) if path else 0
     depth = depth if len(path) > depth or (len(path) == depth and problem.actual is None) else 0
     section, keys = format_path(path[:depth]), format_path(path[depth:])
@@ -57,6 +62,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
 
     tomllib reports no positions, so this is a heuristic scan of text that it has accepted.
     """
+    # The first line on which each path appears.
     lines: dict[KeyPath, int] = {}
     seen: Counter[KeyPath] = Counter()  # [[headers]]
     header: KeyPath = ()
@@ -65,6 +71,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
         opens = None if quotes else next((q for q in ('"""', "'''") if line.count(q) % 2), None)
         if quotes:
             quotes = None if line.count(quotes) % 2 else quotes
+        # A table header. With a comma, it is an element of a multi-line array instead.
         elif line.startswith("[") and "," not in line.partition("]")[0]:
             header = tuple(part.strip("\"'") for part in _KEY_PART.findall(line.partition("]")[0]))
             lines.setdefault(header, number)
@@ -76,6 +83,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
             keys: KeyPath = tuple(
                 part.strip("\"'") for part in _KEY_PART.findall(line.partition("=")[0])
             )
+            # Record the prefixes of a dotted key too, up to 4 parts.
             for length in range(1, min(len(keys), 4) + 1):
                 lines.setdefault((*header, *keys[:length]), number)
         quotes = quotes or opens

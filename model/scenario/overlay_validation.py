@@ -12,7 +12,10 @@ from .tables import FieldError, choices_hint, format_names
 
 
 def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> None:
-    """Raise FieldError unless each connected component has exactly one leader."""
+    """Raise FieldError unless each connected component has exactly one leader.
+
+    `component` maps each broker to all the brokers that links connect it with, including itself.
+    """
     path = ("network", "leaders")
     actual = show(scenario.leaders)
     leader_of: dict[str, str] = {}
@@ -46,6 +49,10 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
     """Raise FieldError if moves, budgets, links or leaders do not fit the kind of overlay.
 
     A heartbeat overlay migrates and merges by itself, and its links must span each radio component.
+
+    The overlay is the forest of links between brokers. Without heartbeats (`scenario.overlay` is
+    None), only the scenario's moves change it. `component` maps each broker to the brokers that
+    links connect it with.
     """
     has_heartbeats = scenario.overlay is not None
     for number, move in enumerate(scenario.moves):
@@ -74,6 +81,7 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
     if scenario.overlay is None:
         return
     path = ("overlay", "radio")
+    # For each broker, those that it reaches over one or more radio hops, and itself.
     reachable = {broker: {broker} for broker in scenario.brokers}
     for u, v in scenario.overlay.radio:
         for end in (u, v):
@@ -116,7 +124,12 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
 
 
 def overlay_warnings(scenario: Scenario) -> Iterator[str]:
-    """Yield a warning for each link move that a heartbeat overlay can never enable."""
+    """Yield a warning for each link move that a heartbeat overlay can never enable.
+
+    In such an overlay, "link-up" and "link-down" bring two brokers into and out of radio range. A
+    budget of unscripted `link_changes` could enable any of them, so it leaves nothing to warn
+    about.
+    """
     if scenario.overlay is None or scenario.free.link_changes:
         return
     in_range = {frozenset(pair) for pair in scenario.overlay.radio}

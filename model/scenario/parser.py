@@ -146,6 +146,12 @@ def _read_and_validate(
     protocols: Collection[str] | None,
     readings: Mapping[str, Collection[str]] | None,
 ) -> Scenario:
+    """Return the scenario in the parsed TOML or JSON `data`. Raises ScenarioError.
+
+    `where` names the file, and `text` is its source, used to find line numbers. `protocols` are the
+    known names, and `readings` the allowed values of each interpretation of the papers; None skips
+    that check.
+    """
     try:
         scenario = _read_scenario(data)
         validate_scenario(scenario, protocols, readings)
@@ -156,6 +162,10 @@ def _read_and_validate(
 
 
 def _read_scenario(data: object) -> Scenario:
+    """Convert parsed TOML to a `Scenario`, checking keys and types. Raises FieldError.
+
+    References between the sections are not checked here.
+    """
     top = Table((), data, None)
     if problem := formats.newer_version_problem(top.get("format")):
         raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
@@ -174,6 +184,7 @@ def _read_scenario(data: object) -> Scenario:
         for link in require_list(("network", "links"), network.get("links", []))
     )
     leaders = network.names("leaders")
+    # These are the brokers if the file does not list them.
     mentioned = (*(end for link in links for end in link), *leaders)
     assume = Table(("assume",), top.get("assume", {}), _KEYS["assume"])
     free = Table(("free",), top.get("free", {}), [dashed(field.name) for field in fields(Free)])
@@ -282,6 +293,7 @@ def _read_move(table: Table) -> ScenarioMove:
                 f" {'not both' if client else 'but has neither'}"
             )
             raise FieldError(table.path, None, problem, "set exactly one")
+        # "client" is the first argument in MOVES; replace it by the key that the table uses.
         required = (client[0], *required[1:])
     optional = ("replay",) if do == "attach" and "subscriber" in required else ()
     table.reject_unknown_keys(("id", "do", "after", "when", *required, *optional))
@@ -308,6 +320,7 @@ def _read_move(table: Table) -> ScenarioMove:
 
 
 def _read_assumptions(table: Table) -> Assumptions:
+    """Parse `[assume]`. Its `lossy` lists the kinds of message that may be lost."""
     chosen = {
         key.replace("-", "_"): table.choice(key, values)
         for key, values in ASSUMPTIONS.items()

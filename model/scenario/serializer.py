@@ -70,6 +70,7 @@ def as_json_output(scenario: Scenario) -> dict[str, JSON]:
 
 
 def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:
+    """Return `[overlay]` without defaulted budgets. `periods = 0` is kept: it means unbounded."""
     budgets = {
         "lost": overlay.lost or None,
         "late": overlay.late or None,
@@ -101,6 +102,7 @@ def to_toml(scenario: Scenario) -> str:
                 lines += ["", f"[[{section}]]", *_format_pairs(table)]
         elif not isinstance(value, dict):
             lines += _format_pairs({section: value})
+        # Each entry of this section has its own header, such as [subscribers.s1].
         elif HEADER_DEPTH[section] == 2:
             for name, table in value.items():
                 lines += ["", f"[{section}.{_format_key(name)}]", *_format_pairs(table)]

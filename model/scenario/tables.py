@@ -66,11 +66,16 @@ class Table:
     """A TOML table with typed accessors, which raise FieldError on invalid values."""
 
     def __init__(self, path: KeyPath, data: object, keys: Collection[str] | None) -> None:
+        """Wrap `data`, which is at `path` in the file. Raises FieldError unless it is a table.
+
+        `keys` are the allowed keys; None allows any.
+        """
         if not isinstance(data, Mapping):
             raise FieldError(
                 path, show(data), "not a table", f"keys are {format_names(keys)}" if keys else ""
             )
         self.path = path
+        # The table's own name, such as "s1" for [subscribers.s1].
         self.key = str(path[-1]) if path else ""
         self.data: Mapping[str, object] = data
         if keys is not None:

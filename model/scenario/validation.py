@@ -66,7 +66,11 @@ def _check_registry(
 
 
 def _check_size(scenario: Scenario) -> None:
-    """Limit the number of links, including those that free moves can create."""
+    """Limit the number of links, including those that free moves can create.
+
+    Free moves are the unscripted steps that `[free]` allows. A migration or merge can link any two
+    brokers, and a client move can attach a subscriber to any broker.
+    """
     brokers = len(scenario.brokers)
     any_pair_can_link = scenario.free.broker_moves or scenario.free.merges
     links = brokers * (brokers - 1) // 2 if any_pair_can_link else len(scenario.links)
@@ -107,6 +111,7 @@ def _check_node_names(scenario: Scenario) -> None:
                     f"the name is taken by a {kinds[client.name]}",
                     hint,
                 )
+            # The singular of the section's name.
             kinds[client.name] = section[:-1]
 
 
@@ -202,9 +207,11 @@ def _check_references(scenario: Scenario) -> None:
     for publisher in scenario.publishers:
         require_declared(("publishers", publisher.name, "at"), publisher.at, "broker")
     for event in scenario.events:
+        # A subscriber may publish too.
         if event.publisher not in declared["subscriber"]:
             require_declared(("events", event.name, "from"), event.publisher, "publisher")
     for number, move in enumerate(scenario.moves):
+        # A move has an optional field with the name of each kind.
         for kind in declared:
             require_declared(("moves", number, kind), getattr(move, kind), kind)
         require_declared(("moves", number, "to"), move.to, "broker")
@@ -228,6 +235,7 @@ def _check_references(scenario: Scenario) -> None:
 
 def _check_order(scenario: Scenario) -> None:
     """Require unique move ids, one move per event, and valid, acyclic `after` dependencies."""
+    # `ids` has each move's index by its id, and `published` each event's move.
     ids: dict[str, int] = {}
     published: dict[str, str] = {}
     for number, move in enumerate(scenario.moves):
@@ -356,7 +364,11 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
 
 
 def _move_warnings(scenario: Scenario) -> Iterator[str]:
-    """Yield a warning for each move on a link that can never exist."""
+    """Yield a warning for each move on a link that can never exist.
+
+    A link exists from the start, or is created by a move of `broker` to `to`. With a heartbeat
+    overlay, or a budget of unscripted migrations or merges, any link may appear.
+    """
     links = {frozenset(link) for link in scenario.links} | {
         frozenset((m.broker, m.to))
         for m in scenario.moves
@@ -372,8 +384,10 @@ def _move_warnings(scenario: Scenario) -> Iterator[str]:
 
 
 def _size_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield a warning if the moves and budgets allow very many interleavings."""
     exponent = log10_interleavings(scenario)
     if exponent > math.log10(INTERLEAVINGS_WARNING_THRESHOLD):
+        # Two significant digits, or only the power of ten for a huge number.
         figure = (
             f"{round(10**exponent, 1 - int(exponent)):,.0f}"
             if exponent < 15
@@ -397,7 +411,10 @@ def log10_interleavings(scenario: Scenario) -> float:
         for other in move.after:
             bit[other] |= bit[move.id]
     brokers = len(scenario.brokers)
+    # The number of other brokers to which one can migrate or merge.
     overlay = max(len(scenario.brokers) - 1, 1)
+    # For each kind of unscripted step: (how many may occur, choices for each). A client move is two
+    # steps, a detach and an attach, which share its choices.
     free = (
         (scenario.free.publish, len(scenario.events)),
         (2 * scenario.free.client_moves, math.sqrt(len(scenario.subscribers) * brokers)),
@@ -421,6 +438,7 @@ def log10_interleavings(scenario: Scenario) -> float:
 
 
 def _radio_warnings(scenario: Scenario) -> Iterator[str]:
+    """Yield a warning for each setting of loss or retransmission that can have no effect."""
     if scenario.assume.radio == "reliable" and scenario.free.losses:
         yield (
             f'losses = {scenario.free.losses} in [free] but radio = "reliable" in [assume]:'

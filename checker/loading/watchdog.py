@@ -80,6 +80,8 @@ class Watchdog:
         self.start()
 
     def run(self) -> None:
+        """Sample all stacks periodically, until no block is being watched."""
+        # The seconds for which each call of user code has run, by its outermost frame.
         ages: dict[FrameType, float] = {}
         while True:
             time.sleep(SAMPLE_INTERVAL)

@@ -330,6 +330,7 @@ def turn(world: World, b: BrokerId) -> ScenarioAction:
 
     Depending on the `reroot` option, b also runs the migration algorithm.
     """
+    # The ablation "reroot-is-nothing" drops the rule that reversing a link is not a migration.
     migrates = world.protocol.reroot_migrates and world.rules.readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in world.rules.readings.removed
     reason = "the heartbeat of a new leader has reached its neighbour"

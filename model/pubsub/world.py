@@ -103,6 +103,8 @@ class World(NodeLayout):
         # a link notices a failure in its own step.
         self.instant = assume.client_links == "instant"
         self.detects_separately = assume.notice != "together"
+        # Two kinds of link layer: `framed` links acknowledge and retransmit messages, and with
+        # `in_custody` a subscriber returns a receipt for each event.
         self.framed = self.family.framed
         self.in_custody = self.family.in_custody
         self.layered = self.framed or self.in_custody

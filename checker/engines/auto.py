@@ -52,7 +52,7 @@ def explore(
             observe = with_growth_note(observe, phase.diagnose)
         if (final := phase.run(Handover(always_compiles=workers > 1), observe)) is not None:
             return phase.with_diagnosis(final)
-    discovered = 0 if phase.partial is None else phase.partial.counts.states
+    discovered = 0 if phase.partial is None else phase.partial.counts.states  # by the Python search
     try:
         with defer_interrupts():  # an interrupted import would leave numba half loaded
             from .compiled import engine as compiled  # slow to import
@@ -98,7 +98,11 @@ class PythonPhase:
     def run(
         self, handover: Handover, observe: Callable[[Progress], None] | None
     ) -> Exploration | None:
-        """Return the final result, or None to hand over."""
+        """Return the final result, or None to hand over.
+
+        To hand over is to leave the model to the compiled engine; `handover` decides when. The
+        decision is kept in `hints.learned`, so that a rebuilt model skips this phase.
+        """
         model, key = self.model, (PythonPhase, self.limits, self.reduce, task(self.model))
         learned = {} if model.hints.learned is None else model.hints.learned
         if key in learned:
@@ -108,6 +112,7 @@ class PythonPhase:
         trial = ReductionTrial(handover, observe)
         self.schedule(search, trial, handover)
         result = search.explore(observe)
+        # The trial of partial-order reduction has taken over from the plain search.
         if trial.reduced is not None:
             return trial.result(search, result)
         if result.failed is not None:
@@ -127,7 +132,12 @@ class PythonPhase:
         return None
 
     def schedule(self, search: MemoizedSearch, trial: ReductionTrial, handover: Handover) -> None:
-        """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios."""
+        """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios.
+
+        A reducible scenario (a model that declares its idle slots) goes to the compiled engine. A
+        reducible network runs `trial`, which tries partial-order reduction in Python, unless a
+        resumed search is already past that size. Otherwise `handover` decides whether to switch.
+        """
         if needs_python(self.model):
             return
         search.milestone = COMPILE_THRESHOLD
@@ -139,6 +149,7 @@ class PythonPhase:
             search.on_milestone = trial if is_untried else handover
 
     def diagnose(self) -> str:
+        """Describe the part of the state that keeps taking new values."""
         return self.growth if self.search is None else fastest_growing(self.search)
 
     def with_diagnosis(self, result: Exploration) -> Exploration:
@@ -146,7 +157,10 @@ class PythonPhase:
 
 
 def with_diagnosis(result: Exploration, growth: str) -> Exploration:
-    """Return the result with a "did not finish" message, if it ended early for no stated reason."""
+    """Return the result with a "did not finish" message, if it ended early for no stated reason.
+
+    `growth` describes the part of the state that keeps taking new values, or is empty.
+    """
     if result.complete or result.failed or result.stopped:
         return result
     hint = growth and f": if the model is unbounded, add within=; {growth}"

@@ -14,6 +14,7 @@ COMMAND_THRESHOLD = 5_000_000  # new objects between collections
 @contextmanager
 def gc_disabled() -> Iterator[None]:
     """Disable the cyclic garbage collector: scanning the tables costs more than filling them."""
+    # Collect first, or a series of searches would never free its garbage.
     if gc.isenabled() and gc.get_count()[0] > MAX_UNCOLLECTED:
         gc.collect()
     was_enabled = gc.isenabled()

@@ -44,6 +44,7 @@ def engine_resources(
     from .distributed.engine import open_cluster
 
     where = spark_options(options)
+    # A stored checkpoint supplies its own branch limits.
     if checkpoint_file(options) is None:
         builder.with_model(partial(probe_branching, options))
     with open_cluster(where) as cluster:
@@ -51,7 +52,11 @@ def engine_resources(
 
 
 def probe_branching(options: EngineOptions, model: Model) -> None:
-    """Raise RebuildModel if a network's first states need it; a restart on Spark costs more."""
+    """Raise RebuildModel if a network's first states need it; a restart on Spark costs more.
+
+    A model is rebuilt when, for example, a step has more outcomes than it allows for. A model that
+    declares its idle slots is a scenario, not a network, and is not probed.
+    """
     if model.declares_quiescence:
         return
     limit = min(PROBE_STATES, options.max_states or PROBE_STATES)
@@ -102,6 +107,7 @@ def tabled_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -
     """Return the default engine (memoized, then compiled) with its options bound."""
     reduce = options.reduce and not options.debug
     checkpoint = None
+    # Recurrence properties are checked only in Python, which ignores these options.
     if recurrent := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
         for name in ("checkpoint", "max_memory", "debug", "workers"):
             if getattr(options, name) != getattr(EngineOptions(), name):
@@ -129,6 +135,7 @@ def tabled_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -
 
 
 def spark_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -> Engine:
+    """Return the Spark engine, bound to its options and to the executors' model factory."""
     from .distributed import engine as spark
     from .distributed.replica import shipped_factory
 
@@ -194,6 +201,7 @@ def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
 def prepare_checkpoint(builder: ModelBuilder, name: str, options: EngineOptions) -> None:
     """Have the builder make the same steps as the search that wrote the checkpoint."""
     system = builder.system
+    # Without `resume`, Spark uses the folder only to share files, so edits do not matter.
     is_only_shared_folder = name == "spark" and not options.resume
     if options.checkpoint is not None and system.digest() is None and not is_only_shared_folder:
         raise UsageError(

@@ -19,6 +19,7 @@ class Observations:
     """This process's observations on `model`, which is the latest one of `builder`."""
 
     def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
+        """Only a user's network makes observations, so any other `builder` is ignored."""
         self.model = model
         self.builder = builder if isinstance(builder, NetworkBuilder) else None
         self.compiler = None if self.builder is None else self.builder.compiler

@@ -88,6 +88,7 @@ class ReferenceSearch:
     def __init__(
         self, model: Model, max_states: int | None, max_depth: int | None, first: bool
     ) -> None:
+        """With `first`, the search ends as soon as the outcome of the check is decided."""
         self.model = model
         self.max_states = max_states
         self.max_depth = max_depth
@@ -107,15 +108,16 @@ class ReferenceSearch:
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
         self.liveness = LivenessResult()
-        self.unfair_cycles = self.waiting_cycles = 0
+        self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.hit_state_limit = False
         self.counterexamples: dict[str, Counterexample] = {}
 
     def classify_steps(self) -> None:
         """Set up the tables that have an entry for each step of the model."""
-        self.fired = [0] * len(self.model.steps)
+        self.fired = [0] * len(self.model.steps)  # the number of transitions
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
         self.is_fair = [step.kind.is_fair for step in self.model.steps]
+        # Whether the step counts only if it changes the state.
         self.needs_effect = [step.needs_effect for step in self.model.steps]
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
@@ -210,7 +212,10 @@ class ReferenceSearch:
         self.record_edges(i, steps, targets, is_active)
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
-        """Store the edges of state i, and check it as quiescent unless a node is active."""
+        """Store the edges of state i, and check it as quiescent unless a node is active.
+
+        `is_active` says that some node's step leads to another state.
+        """
         if self.keeps_edges:
             self.graph.steps.extend(steps)
             self.graph.targets.extend(targets)
@@ -219,6 +224,7 @@ class ReferenceSearch:
             self.quiescent[i] = not is_active
             if self.quiescent[i]:
                 self.check_kinds(i, {PropertyKind.QUIESCENT})
+                # An execution may end here only if fairness forces no step.
                 if not any(map(self.is_fair.__getitem__, steps)):
                     self.check_kinds(i, {PropertyKind.RUN})
 
@@ -309,7 +315,12 @@ class ReferenceSearch:
             )
 
     def count_cycles(self) -> list[int]:
-        """Count the protocol's cycles for `Counts`; return their states where no move remains."""
+        """Count the protocol's cycles for `Counts`; return their states where no move remains.
+
+        An SCC of protocol steps *starves* a slot that is busy throughout and served by none of
+        them. It is *unfair* if it starves one and the environment's budget of moves is spent. It is
+        *waiting* if it starves none, and moves remain but none is enabled.
+        """
         edges = self.graph.edges
         steps = self.model.steps
         is_protocol = self.is_node_step

@@ -25,6 +25,7 @@ def cache_folder() -> Path | None:
         if path.is_absolute():  # it is relative if there is no home directory
             path.mkdir(mode=0o700, parents=True, exist_ok=True)
             status = path.stat()
+            # Private: owned by this user, and not writable by the group or by others.
             is_private = os.name == "nt" or (
                 status.st_uid == os.getuid() and not status.st_mode & 0o022
             )
@@ -50,6 +51,7 @@ def lost_seconds() -> float:
 
 
 def add_lost_seconds(seconds: float) -> None:
+    """Add to the stored time that searches have lost for want of compiled kernels."""
     if seconds > 0 and (folder := cache_folder()) is not None:
         with suppress(OSError):
             (folder / LOST_TIME_FILE).write_text(f"{1000 * (lost_seconds() + seconds):.0f}")

@@ -18,6 +18,9 @@ class Candidates:
     """The candidates of a batch, with capacity for `per_row` per row plus `per_range` per range.
 
     Row r has size[r] candidates from index start[r] on, in step order.
+
+    A *candidate* is an enabled step of a state (a row of the batch), with the fingerprint of its
+    successor. A *range* is a run of consecutive rows that one thread expands.
     """
 
     def __init__(
@@ -28,13 +31,14 @@ class Candidates:
         per_row: int = INITIAL_CANDIDATES_PER_ROW,
         per_range: int = 0,
     ) -> None:
+        """Allocate for `rows` states and `capacity` candidates. A fingerprint has `width` words."""
         self.rows = rows
         self.per_row = per_row
         self.per_range = per_range
         # By candidate:
         self.fingerprints = np.empty((capacity, width), np.uint64)
         self.step = np.empty(capacity, np.uint16)
-        self.reaction = np.empty(capacity, np.int32)
+        self.reaction = np.empty(capacity, np.int32)  # the id of the step's memoized effect
         self.position = np.empty(capacity, np.uint32)  # in its shard of the visited set
         # `target` is each successor's state id. If `is_provisional`, the ids of new states must be
         # translated through `final_ids`.
@@ -109,7 +113,8 @@ class LookupCache:
     """One task's most recent lookups, and the keys that it found missing from the tables."""
 
     def __init__(self, keys: int) -> None:
-        self.misses = np.zeros((MAX_MISSES, 3), np.int64)
+        """Allocate a cache of `keys` lookups. A key of -1 marks an unused entry."""
+        self.misses = np.zeros((MAX_MISSES, 3), np.int64)  # (row, step or check, key)
         self.seen = np.zeros(4 * MAX_MISSES, np.int64)  # lets the kernel skip repeated misses
         self.keys = aligned_zeros((keys,), np.int64)
         self.results = aligned_zeros((keys,), np.int64)

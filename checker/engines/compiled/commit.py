@@ -48,6 +48,8 @@ def build_new_states(
     """Build the `count` unvisited successors of a batch, and check safety properties on them.
 
     `side_tasks` run on the same worker threads in the meantime.
+
+    `candidates` holds the batch's successors, and must have been inserted into the visited set.
     """
     dtype = np.promote_types(search.row_type(), batch.rows.dtype)
     states = Chunk.empty(
@@ -62,6 +64,7 @@ def build_new_states(
     )
     parent_rows = batch.rows.astype(dtype, copy=False)
     checker = SafetyChecker(search, candidates, new)
+    # The first pass also writes the states. Its result for a range ends with the quiescent count.
     results = checker.run_pass(
         predicates.materialise_and_check,
         lambda lo, hi: (
@@ -87,6 +90,7 @@ def build_new_states(
     )
     checker.finish()
     new.quiescent = sum(quiescent for _, _, quiescent in results)
+    # Count again, because the states after the last kept one are dropped.
     if new.ends_search:
         new.quiescent = int(np.count_nonzero(states.busy[: new.kept] == 0))
     return new
@@ -96,6 +100,11 @@ class SafetyChecker:
     """Checks new states by table lookup, evaluating and retrying until no lookup misses."""
 
     def __init__(self, search: BatchExpander, candidates: Candidates, new: NewStates) -> None:
+        """Prepare to check the states `new`, which were discovered through `candidates`.
+
+        The states are split into ranges, one for each parallel task. A *check* is the id of a
+        memoized predicate.
+        """
         self.search = search
         self.candidates = candidates
         self.new = new
@@ -108,6 +117,8 @@ class SafetyChecker:
         )
         # Per range and property: the first violating state and check.
         self.violations = [np.full((len(search.active), 2), -1, np.int64) for _ in self.ranges]
+        # For the kernels: the test of whether the budget is spent, the checks for quiescent states,
+        # how many of those apply whatever the budget, and the properties still to check.
         self.check_arguments = (
             search.tables.checks.budget_check,
             quiescent_checks,
@@ -124,6 +135,10 @@ class SafetyChecker:
         """Run a compiled safety check on each range of unchecked states, and return its results.
 
         Predicates missing from the memo tables are evaluated; their states wait for the next pass.
+
+        `range_arguments(lo, hi)` gives the kernel's own arguments for the states [lo, hi). Each
+        result starts with the number of states to retry and the number of missed lookups.
+        `side_tasks` is unrelated work to run on the same threads.
         """
         search = self.search
         arrays = search.tables.arrays(search.view)
@@ -193,7 +208,10 @@ class SafetyChecker:
             self.new.stops_at_violation = True
 
     def _check_lazy_predicates(self) -> dict[int, tuple[int, int]]:
-        """Return each property's first (state, check) that fails a predicate on `net`."""
+        """Check the predicates that may read any slot, which the kernels cannot look up.
+
+        Returns, by property, the index of the first violating new state and the predicate's id.
+        """
         search = self.search
         violations: dict[int, tuple[int, int]] = {}
         rows = self.new.states.rows[: self.new.kept]
@@ -210,6 +228,9 @@ class SafetyChecker:
 
         With `search.first`, stop at the state that decides the outcome and return its index in the
         batch.
+
+        `lazy_violations` has the (state, check) by property that was found outside the kernels. In
+        the kernels' tables, a state of -1 means no violation.
         """
         search = self.search
         earliest = {}  # by property: the state and the check

@@ -12,7 +12,11 @@ from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES
 
 
 def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
-    """Turn steps that leave the state constraint into self-loops, so that they add no state."""
+    """Turn steps that leave the state constraint into self-loops, so that they add no state.
+
+    `batch` must just have been expanded. The outcome is memoized by *reaction*, the id of a step's
+    effect, so that most successors need not be built.
+    """
     candidates = search.candidates
     table = search.tables.constraints
     origin, indices = candidates.by_row(len(batch))
@@ -34,6 +38,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
         selected = varying[lo : lo + search.memory.batch]
         outcomes[selected[table.outside(successors(selected))]] = OUTSIDE
     outside = np.flatnonzero(outcomes == OUTSIDE)
+    # The liveness check must be able to tell these steps from real self-loops.
     if len(outside) and search.quiescence is not None:
         search.quiescence.bounded = True
         candidates.outside.append((origin[outside], indices[outside]))

@@ -70,6 +70,7 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
         return None
     hints = model.hints
     key = (step.action, step.arguments)
+    # This hint claims that one slot's value selects a part of the static footprint.
     if key in hints.dynamic_footprints:
         slot, select_footprint = hints.dynamic_footprints[key]
         footprint = select_footprint(state[slot])
@@ -78,12 +79,14 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
                 f"{step} is enabled, but the footprint that {model.layout.slots[slot].name}"
                 " selects disables it or exceeds its static footprint"
             )
+    # This hint claims that one slot's value limits the channels that the step sends to.
     if key in hints.append_bounds:
         slot, append_bound = hints.append_bounds[key]
         written = {*step.footprint.reads, step.footprint.takes}
         forbidden = {*step.footprint.appends} - written - append_bound(state[slot])
         if any(not is_same(state[slot], after[slot]) for slot in forbidden):
             return f"{step} sends to a slot that its `append_bounds` hint excludes in this state"
+    # A step that is declared permanently disabled must still be disabled in the successor.
     for other in model.steps:
         disabled = disabled_reason(model, other, state)
         if (

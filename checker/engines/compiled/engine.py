@@ -61,6 +61,8 @@ def explore(
     """
     if not is_cache_complete():
         compile_with_progress(observe)
+    # If quiescence shows only after expansion, `QuiescenceChecker` and the cycle check take over
+    # the other properties.
     safety_model = model if model.declares_quiescence else invariants_only(model)
     reduce = reduce and is_reducible(model)
 
@@ -82,6 +84,7 @@ def explore(
             search.quiescence = QuiescenceChecker(model)
         return search
 
+    # Debug mode reduces from the start. Otherwise a sample decides whether reduction pays.
     search = new_search(reduce=reduce and debug)
     complete = interrupted = False
     cycles = no_cycles()
@@ -120,7 +123,11 @@ def explore(
 
 
 def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cycles:
-    """Check liveness on the whole graph, or on the part that a network's search expanded."""
+    """Check liveness on the whole graph, or on the part that a network's search expanded.
+
+    `is_exhausted`: every reachable state was expanded. A network is a model that does not declare
+    its idle slots; only its search has a `quiescence` checker.
+    """
     quiescence = search.quiescence
     if not is_exhausted:
         if quiescence is None or search.failed is not None or not has_liveness(model):
@@ -143,7 +150,10 @@ def is_bounded(search: CompiledSearch) -> bool:
 
 
 def invariants_only(model: Model) -> Model:
-    """Return the model with only the properties that are checked when a state is discovered."""
+    """Return the model with only the properties that are checked when a state is discovered.
+
+    Reachability goals become invariants, whose counterexamples are the witnesses.
+    """
     invariants = tuple(
         replace(prop, kind=PropertyKind.EVERY_STATE, violation_persists=False)
         for prop in model.properties
@@ -161,7 +171,11 @@ def build_result(
     interrupted: bool,
     stopped: str | None,
 ) -> Exploration:
-    """Return the counts and verdicts of a finished or stopped search."""
+    """Return the counts and verdicts of a finished or stopped search.
+
+    `cycles` is the result of the liveness check. `stopped` says why the search ran out of memory or
+    storage, if it did.
+    """
     failed = None if search.failed is None else search.failure()
     quiescence = search.quiescence
     liveness = cycles.liveness
@@ -181,6 +195,8 @@ def build_result(
         counterexamples.update(quiescence.counterexamples(search.path))
     not_shortest = liveness.merge_into(counterexamples)
     is_reduced = search.reduction is not None
+    # A reduced search may miss the shortest paths. A second, unreduced search looks for them,
+    # unless this one failed or was interrupted.
     if is_reduced and (failed is not None or interrupted):
         not_shortest = frozenset(counterexamples)
     elif is_reduced:

@@ -16,6 +16,8 @@ def estimate_total_states(sizes: Sequence[int]) -> int | None:
     """Extrapolate the total by a least-squares line through the levels' log growth rates.
 
     Returns None if there are too few levels or the growth is not slowing down.
+
+    `sizes` has the number of states in each completed BFS level.
     """
     recent = sizes[-FITTED_LEVELS - 1 :]
     if len(recent) <= FITTED_LEVELS or min(recent) <= 0:

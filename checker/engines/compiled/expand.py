@@ -47,6 +47,12 @@ class BatchExpander(StateGraph):
         max_memory: int | None,
         previous: StateGraph | None = None,
     ) -> None:
+        """Create an empty graph, and the buffers of each parallel task.
+
+        `wide` selects 128-bit fingerprints and `reduce` partial-order reduction. Data beyond
+        `max_memory` bytes spills to `folder`. The memo tables of `previous`, an earlier search of
+        the same model, are reused.
+        """
         super().__init__(
             model, workers=workers, wide=wide, reduce=reduce, folder=folder, previous=previous
         )
@@ -61,7 +67,7 @@ class BatchExpander(StateGraph):
         self.fired_by_range = np.zeros((1, len(model.steps)), np.int64)  # for the last batch
         self.view = 0  # the view of the tables that the committing thread uses
         tasks = range(self.threads.max_tasks)
-        mask_words = self.tables.disabled_steps.width
+        mask_words = self.tables.disabled_steps.width  # 64-bit words in a set of steps
         self.step_caches = [
             LookupCache(kernels.CACHED_KEYS_PER_STEP * len(model.steps)) for _ in tasks
         ]
@@ -98,6 +104,7 @@ class BatchExpander(StateGraph):
             candidates = self.reserve_candidates(rows, len(ranges), 2 * candidates.per_row)
         candidates.pruned = dict(self.pruned)
         candidates.outside = []
+        # A step that a guard prunes has no successor, but still counts as enabled.
         for step, pruned_rows in self.pruned.items():
             candidates.enabled_flags[pruned_rows] |= self.tables.flags[step]
         if failures:  # count the transitions before the failed step; the search ends there
@@ -122,6 +129,10 @@ class BatchExpander(StateGraph):
 
         Transitions are counted in `tally`. A step that raises is added to `failures`, as
         row * steps + step.
+
+        `vectors` is the batch's rows with their guard outcomes, and `ranges` the rows of each task.
+        Rows marked in `full` are not reduced. If `only_step` is not empty, row r fires
+        only_step[r].
         """
         candidates = self.candidates
         all_rows = self.index_range(len(batch.rows))
@@ -141,6 +152,7 @@ class BatchExpander(StateGraph):
                 self.resolve_misses(batch, misses.tolist(), resolved)
 
         while pending := [task for task, indices in enumerate(todo) if len(indices)]:
+            # Rows that are left over without a miss found no room in the buffer.
             if not had_misses:
                 return False
             arrays = self.tables.arrays()

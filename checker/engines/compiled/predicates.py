@@ -33,6 +33,7 @@ class BatchFunction:
         reads: tuple[Slot, ...],
         function: Callable[[tuple[Value, ...]], int],
     ) -> None:
+        """`function` takes the values in the slots `reads`. `values` lists all values by id."""
         self.values = values
         self.reads = reads
         self.function = function
@@ -54,6 +55,7 @@ class BatchFunction:
     def _look_up_values(self, column: Integers, among: Mask) -> U8:
         """Apply a function of one slot to a column of value ids; 0 outside `among`."""
         if len(self._by_value) < len(self.values):
+            # Grow to at least twice the size, so that growing is rare.
             spare = np.full(len(self.values), UNEVALUATED, np.uint8)
             self._by_value = np.concatenate([self._by_value, spare])
         results: U8 = self._by_value.take(column) * among
@@ -74,12 +76,16 @@ class BatchPredicates:
 
     Results are looked up by value class in a dense table. Where that misses or would be too large,
     one state of each group goes to the `PredicateMemo`. `lock` is held while user code may run.
+
+    A *class* is a set of a slot's values that the predicate cannot tell apart.
     """
 
     def __init__(self, values: list[Value], lock: Lock | None = None) -> None:
         self.memos = PredicateMemos(values)
         self._lock = lock or Lock()
+        # The class number of each value id, or -1 if it is not known yet.
         self._numbers: dict[int, Integers] = {}  # by the address of the ValueClasses that it copies
+        # The results of each predicate, indexed by the concatenated bits of its class numbers.
         self._tables: dict[PredicateMemo, tuple[list[int], U8]] = {}  # with each column's bits
 
     def failing(self, predicate: Predicate, rows: StateVectors, among: Mask | None = None) -> Mask:
@@ -107,7 +113,11 @@ class BatchPredicates:
     def _look_up(
         self, memo: PredicateMemo, rows: StateVectors, among: Mask, first: bool
     ) -> U8 | None:
-        """Return each state's result, or None if the predicate has read a slot that is new."""
+        """Return each state's result, or None if the predicate has read a slot that is new.
+
+        A result is 1 if the predicate fails, and 0 if it holds or the state is not in `among`. With
+        `first`, states after the first failing one may stay UNEVALUATED.
+        """
         width = len(memo.columns)
         table, codes = self._encode(memo, rows)
         results: U8 = table.take(codes) * among
@@ -128,7 +138,11 @@ class BatchPredicates:
         return results
 
     def _encode(self, memo: PredicateMemo, rows: StateVectors) -> tuple[U8, Integers]:
-        """Return a table of results, and each state's index into it."""
+        """Return a table of results, and each state's index into it.
+
+        The index concatenates the bits of the state's class numbers, one for each slot read so far.
+        The table is replaced by an empty one when a class number needs another bit.
+        """
         columns = [self._classify(classes, rows[:, slot]) for slot, classes in memo.columns]
         bits = [(len(classes.numbers) - 1).bit_length() for _, classes in memo.columns]
         max_bits = min(MAX_TABLE_BITS, MAX_TOTAL_BITS - len(self._tables).bit_length())

@@ -71,6 +71,7 @@ def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
     states.busy[: len(initial)] = initial.busy
     parents = position[search.parent.take(needed)]
     steps = search.arrival.take(needed)
+    # Where each level after the initial one starts in `needed`, and where the last ends.
     bounds = np.searchsorted(needed, [*search.levels[1:], search.states])
     for lo, hi in pairwise(bounds.tolist()):
         for begin in range(lo, hi, search.memory.batch):
@@ -81,6 +82,7 @@ def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
                 steps[begin:end],
                 out=states.part(begin, end),
             )
+    # Move the requested states to the front, over their ancestors.
     compact_states(position[state_ids], states.rows, states.fingerprints, states.busy)
     return states.part(0, len(state_ids))
 
@@ -180,6 +182,8 @@ def successors(
     """Yield the row, step and target id of the states' transitions, one batch at a time.
 
     The target is UNKNOWN if it was never visited or if the step's edges are not recorded.
+
+    `states` has sorted state ids and `rebuilt` their vectors. A row is an index into both.
     """
     # Without reduction, the edge log lists the protocol steps' targets in this same order.
     logged = scc.successor_ids(search.graph(), states) if search.reduction is None else None

@@ -48,6 +48,9 @@ class CompiledSearch(BatchExpander):
 
     With several workers, one thread commits while the others expand the following batches. The memo
     tables of `previous`, an earlier search of the same model, are reused.
+
+    To *expand* a batch is to compute its successors' fingerprints. To *commit* it is to look those
+    up in the visited set, and to store and check the new states.
     """
 
     def __init__(
@@ -64,6 +67,12 @@ class CompiledSearch(BatchExpander):
         debug: bool = False,
         previous: StateGraph | None = None,
     ) -> None:
+        """Set up a search, which `initialize` and `run` then carry out.
+
+        `first` stops it as soon as the outcome is decided. `wide` selects 128-bit fingerprints and
+        `reduce` partial-order reduction. Data beyond `max_memory` bytes spills to disk. `debug`
+        compares every memoized step with a direct execution.
+        """
         folder = None if checkpoint is None else checkpoint.folder
         super().__init__(
             model,
@@ -82,7 +91,7 @@ class CompiledSearch(BatchExpander):
         self.debug = debug
         symmetry = model.hints.symmetry
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
-        self.spare_buffers: list[Candidates] = []
+        self.spare_buffers: list[Candidates] = []  # of committed batches, for reuse
         # Expanded batches. The first may be in the middle of its commit.
         self.pending: deque[ExpandedBatch] = deque()
         # Waits until a condition holds or the committing thread ends; returns whether it ended.
@@ -101,6 +110,7 @@ class CompiledSearch(BatchExpander):
             raise
 
     def _run(self, observe: Callable[[Progress], None] | None, states: int) -> None:
+        """Expand levels until none is left or one ends with at least `states` states."""
         next_report = self.began
         # Saving a checkpoint and stopping at `states` both need a level to be fully committed.
         overlap_levels = self.checkpoint is None and states > MAX_STATES
@@ -123,6 +133,7 @@ class CompiledSearch(BatchExpander):
                 self.process_batch(batch, starts_level)
                 starts_level = False
                 self.memory.enforce_limit(self)
+            # With overlap, the next level starts as soon as it has any states.
             self.drain(self.frontier if overlap_levels else None)
 
     def batches(self, level: list[Chunk | SpilledChunk]) -> Iterable[Chunk]:
@@ -140,7 +151,10 @@ class CompiledSearch(BatchExpander):
                 yield chunk.part(len(chunk) * piece // pieces, len(chunk) * (piece + 1) // pieces)
 
     def initialize(self, observe: Callable[[Progress], None] | None = None) -> None:
-        """Restore the checkpoint if there is one, otherwise add and check the initial states."""
+        """Restore the checkpoint if there is one, otherwise add and check the initial states.
+
+        Raises StopSearch if the initial states exceed the state limit or decide the outcome.
+        """
         if self.checkpoint is not None and self.checkpoint.open(self, observe):
             return
         initial = self._distinct_initial_states()
@@ -189,7 +203,11 @@ class CompiledSearch(BatchExpander):
         return states
 
     def process_batch(self, batch: Chunk, starts_level: bool) -> None:
-        """Compute a batch's successors and add them to the graph, now or on a background thread."""
+        """Compute a batch's successors and add them to the graph, now or on a background thread.
+
+        `starts_level` says that the batch is the first of its BFS level.
+        """
+        # Commit at once if there is one thread, in debug mode, or if the visited set has spilled.
         if self.threads.pool is None or self.debug or not self.visited.is_resident:
             self.drain()
             self.pending.append(self.expand_batch(batch, starts_level))
@@ -246,10 +264,15 @@ class CompiledSearch(BatchExpander):
         with suppress(Exception):  # the caller re-raises the original exception
             self.wait_for_committer(lambda: False)
         self.pending.clear()
+        # A step that failed in a discarded batch lies beyond the end of the search.
         self.failed = None if self.final_batch is None else self.final_batch.failed
 
     def expand_batch(self, batch: Chunk, starts_level: bool) -> ExpandedBatch:
-        """Compute a batch's successors and apply the debug checks and the state constraint."""
+        """Compute a batch's successors and apply the debug checks and the state constraint.
+
+        `starts_level` says that the batch is the first of its BFS level.
+        """
+        # By row: whether all enabled steps are kept. Under reduction, the kernel fills this in.
         full = np.full(len(batch), self.reduction is None, np.uint8)
         self.candidates = (
             self.spare_buffers.pop() if self.spare_buffers else Candidates.small(self.width)
@@ -307,6 +330,7 @@ class CompiledSearch(BatchExpander):
             keep_edges()
             if self.reduction is not None:
                 self.full.extend(expansion.full)
+        # This model's quiescent states are known only now, from the steps that they enable.
         if self.quiescence is not None:
             expanded = expansion.batch.part(0, expanded_rows)
             if self.quiescence.recording is not None and self.memory.limit is None:
@@ -333,7 +357,12 @@ class CompiledSearch(BatchExpander):
     def edge_writers(
         self, expansion: ExpandedBatch
     ) -> tuple[list[Callable[[], None]], Callable[[], None]]:
-        """Return parallel tasks that write a batch's edges, and a function that then logs them."""
+        """Return parallel tasks that write a batch's edges, and a function that then logs them.
+
+        The tasks fill space reserved at the end of the edge logs, and the function makes it part of
+        the logs. Only protocol steps are recorded, except under partial-order reduction, which
+        looks for cycles of any steps.
+        """
         # After a failed step the per-range counts are stale. Liveness checks on networks use a
         # `RecordedGraph`.
         if expansion.failed is not None or (self.quiescence is not None and self.reduction is None):
@@ -378,13 +407,19 @@ class CompiledSearch(BatchExpander):
         return writers, keep
 
     def expand_fully(self, state_ids: Integers, batch: Chunk) -> None:
-        """Re-expand reduced states with all enabled steps, as the cycle proviso requires."""
+        """Re-expand states with all enabled steps, where partial-order reduction kept only some.
+
+        Each cycle needs one such state, or a step could be postponed forever (the cycle proviso).
+        `batch` holds the vectors of `state_ids`. Their new successors become the frontier. Raises
+        StopSearch if the search ends.
+        """
         rows = len(state_ids)
         already_counted = self.expand(batch, full=np.zeros(rows, np.uint8))
         fired = self.expand(batch, full=np.ones(rows, np.uint8)) - already_counted
         candidates = self.candidates
         new_count = self.visited.insert(candidates, rows, self.split(rows), self.states)
         new = build_new_states(self, batch, candidates, new_count)
+        # `new.parents` has rows of `batch`, whose states are not consecutive.
         self.parent.extend(state_ids[new.parents[: new.kept]].astype(np.uint32))
         self.arrival.extend(new.arrivals[: new.kept])
         degree = np.empty(rows, np.uint16)

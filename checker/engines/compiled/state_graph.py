@@ -42,6 +42,12 @@ class StateGraph:
         folder: Path | None,
         previous: StateGraph | None = None,
     ) -> None:
+        """Create an empty graph for a search on `workers` threads.
+
+        `wide` selects 128-bit fingerprints and `reduce` partial-order reduction. Spilled data goes
+        to `folder`, or to the temporary folder if that is None. The memo tables and the start time
+        of `previous`, an earlier search of the same model, are reused.
+        """
         assert len(model.steps) < 1 << 16, "steps are numbered with 16 bits"
         self.began: float = monotonic() if previous is None else previous.began
         self.model = model
@@ -85,6 +91,7 @@ class StateGraph:
         # The index in `model.initial_states` of each state at depth 0.
         self.initial: list[int] = []
         self.levels = [0]  # the first state of each depth
+        # The counts of all states and of quiescent ones, and the XOR of their fingerprints.
         self.states = self.quiescent = self.digest = 0
         self.fired = np.zeros(len(model.steps), np.int64)  # by step: its transitions
         self.violations: dict[int, tuple[int, int]] = {}  # by property: the state and the check
@@ -147,6 +154,7 @@ class StateGraph:
         return np.concatenate(sources), np.concatenate(targets)
 
     def progress(self, frontier: int, depth: int, now: float) -> Progress:
+        """Return a report at monotonic time `now`, with `frontier` states left to expand."""
         return Progress(
             states=self.states,
             transitions=int(self.fired.sum()),

@@ -19,20 +19,27 @@ if TYPE_CHECKING:
 
 
 class OrbitFingerprints:
-    """The tables of a `Symmetry` as arrays, with random Zobrist keys for its value ids."""
+    """The tables of a `Symmetry` as arrays, with random Zobrist keys for its value ids.
+
+    An orbit is a set of states that differ only by a renaming of nodes. Its fingerprint is that of
+    one canonical member. A small group of renamings is enumerated. For a large one, the canonical
+    member is found by sorting the nodes with swaps.
+    """
 
     def __init__(self, search: BatchExpander, symmetry: Symmetry) -> None:
         self.search = search
         self.symmetry = symmetry
         self.random = Random(1)
         self.translation = Column(np.uint32)  # from the engine's value ids
-        self.keys = Column(np.uint64, 2)
+        self.keys = Column(np.uint64, 2)  # by value: its two random words
         if symmetry.is_enumerated:
+            # By value and renaming: a weight for choosing among renamings, and the renamed value.
             permutations = len(symmetry.words) + 1
             self.weights = Column(np.uint64, permutations)
             self.images = Column(np.uint32, permutations)
             self.swap_before = np.empty(0, np.int32)
         else:
+            # By value: its signature for each node, and its image under each swap.
             self.weights = Column(np.uint64, len(symmetry.names))
             self.images = Column(np.uint32, len(symmetry.generators))
             self.swap_before = np.array(symmetry.swap_before, np.int32)
@@ -81,6 +88,7 @@ class OrbitFingerprints:
         search = self.search
         fingerprints = search.candidates.fingerprints
         origin, indices = search.candidates.by_row(len(batch))
+        # A step that leaves the state constraint already has its parent's fingerprint.
         moves = (fingerprints.take(indices, 0) != batch.fingerprints.take(origin, 0)).any(axis=1)
         origin = origin[moves].astype(np.uint32)
         indices = indices[moves].astype(np.uint32)

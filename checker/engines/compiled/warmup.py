@@ -33,6 +33,7 @@ from .storage.shard import shard_addresses
 
 
 def compile_with_progress(observe: Callable[[Progress], None] | None) -> None:
+    """Load or compile the kernels, reporting to `observe` how many have been compiled."""
     began = monotonic()
 
     def report(finished: int) -> None:
@@ -51,6 +52,7 @@ def load() -> None:
     with compiling(), defer_interrupts():  # the compiler may lose an interrupt
         run_to_completion(search, None)
         run_to_completion(CompiledSearch(TWO_STATES, None, None, False, reduce=True), None)
+        # Reach the kernels that only large searches use: rehashing, and insertion after a spill.
         for shard in shards:
             shard.grow()
             shard.file = BytesIO()  # the disk may be full
@@ -69,6 +71,7 @@ def load() -> None:
             candidates.target,
             candidates.position,
         )
+        # The cycle search uses other kernels if the edges are not labelled with their effects.
         for has_reactions in (True, False):
             search.has_edge_reactions = has_reactions
             check_termination(search)

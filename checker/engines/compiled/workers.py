@@ -26,6 +26,7 @@ class Workers:
         self.count = count
         self.max_tasks = count * TASKS_PER_THREAD if count > 1 else 1
         self.pool = ThreadPoolExecutor(count - 1) if count > 1 else None
+        # Work that no thread has started: its future, and a generator that yields after each task.
         self.queue: deque[tuple[Future[None], Callable[[], Iterator[None]]]] = deque()
         self.wakeup = Event()  # set when work is queued or completed
 
@@ -34,6 +35,7 @@ class Workers:
 
         Fewer than `min_rows` rows form a single range, and two ranges are of equal size.
         """
+        # One range for every `min_rows` / 2 rows, up to `max_tasks`.
         pieces = min(self.max_tasks, max(1, 2 * n // (min_rows or MIN_PARALLEL_ROWS)))
         ends = [0]
         for remaining in range(pieces, 0, -1):

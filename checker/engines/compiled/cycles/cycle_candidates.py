@@ -58,6 +58,7 @@ def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
     source = changes.source[order]
     target = changes.target[order]
     reversible = np.ones(owners, bool)
+    # Drop each effect with a change that lies on no cycle of values, until none is dropped.
     while True:
         before = np.count_nonzero(reversible)
         active = reversible[owner[change]]
@@ -75,6 +76,8 @@ def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
 
     A write has one pair. A receive or an append has one for each known value of its channel to
     which it applies.
+
+    A *reaction* is a memoized effect of a step. `is_relevant` is indexed by step.
     """
     owner: list[int] = []  # by change: its reaction
     written: list[tuple[int, int, int]] = []  # change, old value, new value
@@ -115,6 +118,9 @@ def append_transitions(tables: Tables, looked_up: list[tuple[int, int]]) -> I64:
     """Return the rows (change, old value, new value) for each (change, trie node) given.
 
     The transitions of a node are its entries, which are adjacent once the keys are sorted.
+
+    Such a node maps a slot's old value id to its new one. A trie key has the node in its high bits
+    and the old value id in its low VALUE_BITS. A change is a number that is passed through.
     """
     entries = tables.lookup.entries
     keys = np.fromiter(entries, np.int64, len(entries))
@@ -163,7 +169,10 @@ def indices_in_ranges(
 
 
 def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
-    """Return the states on cycles of the subgraph induced by `alive`, which is overwritten."""
+    """Return the states on cycles of the subgraph induced by `alive`, which is overwritten.
+
+    Only edges whose effects can be undone are searched, if those are known and few enough.
+    """
     edges = candidate_edges(search)
     if edges is None:
         return scc.on_cycles(search.graph(), alive)

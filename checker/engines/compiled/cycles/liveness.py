@@ -20,7 +20,11 @@ def has_liveness(model: Model) -> bool:
 def check_expanded(
     search: BatchExpander, model: Model, count: int, is_constrained: bool
 ) -> LivenessResult:
-    """Check liveness on the first `count` states."""
+    """Check liveness on the first `count` states.
+
+    Those must all be expanded. `is_constrained` says that the state constraint pruned the graph.
+    The graph recorded during the search is used if it is complete, and is rebuilt otherwise.
+    """
     recording = None if search.quiescence is None else search.quiescence.recording
     if recording is None or not count:
         return LivenessResult()

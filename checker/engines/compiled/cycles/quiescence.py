@@ -36,6 +36,9 @@ class QuiescenceChecker:
         """Check the quiescent states of an expanded batch: those with no enabled node step.
 
         Returns whether a property that affects the exit code failed for the first time.
+
+        `enabled_flags` has, for each state, the union of its enabled steps' flags. RUN properties
+        are checked only where an execution may end, because no fair step is enabled either.
         """
         quiescent = np.flatnonzero(enabled_flags & IS_NODE_STEP == 0)
         terminal = quiescent[enabled_flags[quiescent] & IS_FAIR == 0]

@@ -54,8 +54,12 @@ def trim(graph: BlockGraph, alive: U8) -> Integers:
     """Return a sorted superset of the states on cycles within `alive`, which is overwritten.
 
     On large graphs, trimming stops once a pass removes less than a fifth of the states.
+
+    `alive` has a flag for each state. Each pass removes the states without a live successor, and
+    then those without a live predecessor. States with a self-loop are always returned.
     """
     has_self_loop = np.zeros(len(alive), np.uint8)
+    # The kernels see only the blocks, so the extra edges are summarized for them by state.
     has_extra_edges = np.zeros(len(alive), np.uint8)
     has_extra_edges[graph.source] = 1
     looping = graph.source[graph.source == graph.target]
@@ -96,6 +100,7 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
     if (source[1:] < source[:-1]).any():
         order = np.argsort(source, kind="stable")
         source, target = source[order], target[order]
+    # By state: its 1-based index in `states`, which lists the live sources, or 0.
     position = np.zeros(len(alive), np.int32)
     states = np.empty(len(source), np.int64)
     count = list_sources(source, alive, position, states)
@@ -151,6 +156,7 @@ def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> t
         sources.append(source[:count])
         targets.append(target[:count])
     source, target = np.concatenate(sources), np.concatenate(targets)
+    # `graph.source` and `graph.target` are the extra edges, which no block contains.
     if not len(graph.source):
         return source, target
     extra = (position[graph.source] >= 0) & (position[graph.target] >= 0)

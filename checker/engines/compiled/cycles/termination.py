@@ -53,6 +53,8 @@ def no_cycles() -> Cycles:
 
 def check_termination(search: BatchExpander) -> Cycles:
     """Check termination: look for a fair cycle of protocol (not environment) steps."""
+    # Narrow the search to the edges whose effects can be undone. Failing that, trim the graph to a
+    # superset of the states on cycles.
     alive = np.ones(len(search.degree), np.uint8)
     candidates = cycle_candidates.candidate_edges(search) if search.reduction is None else None
     if candidates is None:
@@ -95,6 +97,7 @@ def classify_cycles(
     `spent` marks the states with no budget left, and `busy` the values that mean pending work.
     `depth` and `path` take an index into `rows`.
     """
+    # Fairness does not require these slots to be served, so their values count as idle.
     if model.unfair_slots:
         busy = busy.copy()
         busy[rows[:, sorted(model.unfair_slots)]] = 0
@@ -150,9 +153,12 @@ def subgraph(
     """Return the graph of the states `kept`, for the termination check.
 
     Each enabled step gets an extra edge to -1 (outside), so that fairness still counts it.
+
+    `kept` is a mask over the state vectors `rows`. `depth` and `path` take an index into `rows`.
     """
     inside = kept[edges.source] & kept[edges.target]
     state, step = edges.enabled(np.flatnonzero(kept))
+    # The source, target and step of each edge.
     columns = [
         np.concatenate([column[inside], extra], dtype=np.int32, casting="unsafe")
         for column, extra in zip(edges[:3], (state, np.full(len(state), -1), step), strict=True)
@@ -207,7 +213,10 @@ def protocol_edges(search: BatchExpander, states: Integers, rebuilt: Chunk) -> P
 def enabled_steps(
     search: BatchExpander, rebuilt: Chunk, states: Integers
 ) -> tuple[Integers, Integers]:
-    """Return the state and the step of each step that is enabled in `states`."""
+    """Return the state and the step of each step that is enabled in `states`.
+
+    `states` has indices into `rebuilt`, and so has the first of the two arrays returned.
+    """
     sources = [states[:0]]
     steps = [np.empty(0, np.uint16)]
     for first in range(0, len(states), search.memory.batch):
@@ -246,6 +255,8 @@ def components(edges: ProtocolEdges, group: Mask) -> tuple[I64, int]:
     """Return each state's SCC id (-1 if it is on no cycle) and the number of SCCs.
 
     Edges between different groups are ignored. SCCs are ordered by their least state.
+
+    `group` has a flag for each state, which puts it in one of two groups.
     """
     same = group[edges.source] == group[edges.target]
     labels = scc.components(edges.source[same], edges.target[same], len(group))

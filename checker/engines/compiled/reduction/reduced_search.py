@@ -51,6 +51,9 @@ def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None
     """Start or continue a search until it is exhausted and satisfies the cycle proviso.
 
     Raises StopSearch if it ends early.
+
+    The proviso applies under partial-order reduction: every cycle must contain a fully expanded
+    state, so that no step is postponed forever.
     """
     if not search.states:
         search.initialize(observe)
@@ -74,6 +77,9 @@ def shorten(
     """Search for shortest invariant counterexamples with a bounded, unreduced BFS.
 
     Returns those found, and the names of the properties whose counterexample may not be shortest.
+
+    `reduced` is the search with partial-order reduction that found `counterexamples`. Lassos are
+    never shortened.
     """
     model = reduced.model
     sought = {

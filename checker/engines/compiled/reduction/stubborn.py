@@ -67,13 +67,16 @@ class Reduction:
         self.model = model
         self.accesses = [slot_access(model, step) for step in model.steps]
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
+        # The narrowing slot, or -1 unless all hints name the same one.
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
         changers = [j for j, access in enumerate(self.accesses) if self.slot in access.changes]
         self.commutes: Commutes = cache(  # reused for every variant
             lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
         )
         conflicts, enablers = relations(model, self.accesses, self.commutes)
+        # By value id: its variant, or -1 if that is not computed yet. It grows on demand.
         self.variant_by_value = np.full(64, -1, np.int32)
+        # By step: the slot whose pending work it handles, or -1 if none that fairness covers.
         serves = [
             -1 if step.serves is None or step.serves in model.unfair_slots else step.serves
             for step in model.steps
@@ -161,7 +164,12 @@ def conflict_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes)
 
 
 def enabler_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes) -> Masks:
-    """Return, for each step and each reason to be disabled, the steps that may enable it."""
+    """Return, for each step and each reason to be disabled, the steps that may enable it.
+
+    The result is indexed by step, reason and word of a bit mask. `commutes(slot, i, j)` says
+    whether steps i and j commute on that slot. The reasons are that no footprint is selected, that
+    the budget is too small, that the input channel is empty, and anything else.
+    """
     steps = range(len(model.steps))
     changers: dict[Slot, list[int]] = {}
     for i in steps:
@@ -224,6 +232,8 @@ def is_order_visible(
     steps modify the slots in `shared`.
     """
     observed = [first[k] | second[k] for k in first.keys() & second.keys()]
+    # Through several slots, the two orders pass through different combinations of values. Through
+    # one, the order matters only if both steps change it.
     return any(len(slots) > 1 or slots <= shared for slots in observed)
 
 

@@ -50,9 +50,14 @@ class Checkpoint(Manifest):
         resume: bool = False,
         observations: Observations | None = None,
     ) -> None:
+        """`about` holds the inputs of the search, which a stored checkpoint must match.
+
+        `resume` says that the user asked to continue a stored search. `observations` is what the
+        handlers have recorded for warnings; it is saved and restored with the states.
+        """
         super().__init__(folder, about, resume)
         self.observations = observations
-        self._synced = 0.0
+        self._synced = 0.0  # the monotonic time of the last fsync
 
     # ---- resuming --------------------------------------------------------------------------------
 
@@ -70,6 +75,7 @@ class Checkpoint(Manifest):
         if manifest is not None:
             self._restore(search, manifest, observe)
             if self.observations is not None:
+                # A manifest without observations may have only the texts of warnings.
                 warnings = [("warning", "", text) for text in manifest.get("warnings", ())]
                 self.observations.merge(manifest.get("observations", warnings))
         return manifest is not None
@@ -93,7 +99,9 @@ class Checkpoint(Manifest):
                 )
         search.initial = manifest["initial"]
         search.levels = manifest["levels"]
+        # The memo tables are not saved, so restored edges cannot name their memoized effects.
         search.has_edge_reactions = False
+        # The edges of the states that partial-order reduction later expanded in full.
         search.reexpanded = [
             (np.array(source, np.int64), np.array(target, np.int64))
             for source, target in manifest["besides"]
@@ -151,7 +159,11 @@ class Checkpoint(Manifest):
 def restore_states(
     search: BatchExpander, states: int, observe: Callable[[Progress], None] | None
 ) -> None:
-    """Rebuild the visited set and the frontier from the logs. Raises ReconstructionError."""
+    """Rebuild the visited set and the frontier from the logs. Raises ReconstructionError.
+
+    `states` is the number of saved states. Each level is rebuilt from the one before, by firing
+    each state's recorded step in its parent.
+    """
     first = chunk_from_rows(search, initial_rows(search))
     mark_visited(search, first)
     level: list[Chunk | SpilledChunk] = [first]
@@ -174,6 +186,7 @@ def restore_states(
                 if observe is not None:
                     frontier = states - search.levels[-1]
                     observe(search.progress(frontier, depth, monotonic()))
+        # Some states of this level have no parent in the previous one.
         if lo < hi and not before and search.states < hi:
             raise ReconstructionError
         level = search.frontier
@@ -183,7 +196,10 @@ def restore_states(
 def restore_children(
     search: BatchExpander, parents: Chunk, parent_ids: Integers, lo: int, hi: int
 ) -> None:
-    """Rebuild the states [lo, hi) from `parents`, and add them to the frontier."""
+    """Rebuild the states [lo, hi) from `parents`, and add them to the frontier.
+
+    `parent_ids` has the sorted state id of each row of `parents`.
+    """
     for start in range(lo, hi, search.memory.batch):
         end = min(start + search.memory.batch, hi)
         states = rebuild_children(
@@ -201,6 +217,7 @@ def restore_children(
 def mark_visited(search: BatchExpander, states: Chunk) -> None:
     """Insert states into the visited set. Raises ReconstructionError on a duplicate."""
     n = len(states)
+    # The visited set takes successors, so present each state as the only one of its row.
     candidates = search.reserve_candidates(n, ranges=1, per_row=1)
     candidates.fingerprints[:n] = states.fingerprints
     candidates.start[:n] = np.arange(n)

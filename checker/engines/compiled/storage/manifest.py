@@ -70,6 +70,8 @@ class Manifest:
                     f" {self.format_name!r}, got {marker!r}; use the engine that wrote it or"
                     " another folder"
                 )
+            # The files to archive with the manifest: the compiled engine's logs, or Spark's
+            # folders.
             if "logs" in body:
                 data = [
                     file.name for file in self.folder.glob("*.bin") if file.stem in body["logs"]
@@ -122,6 +124,7 @@ def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
         is_intact = checksum(dumps(body)) == manifest["checksum"]
     except (ValueError, KeyError, TypeError, AttributeError):
         is_intact = False
+    # This comes first: a newer release's manifest may only look damaged.
     reject_newer(path, marker, release)
     if not is_intact:
         raise FileError(f"{path}: damaged; start again in another folder")

@@ -47,10 +47,14 @@ class MemoryManager:
     """Keeps the process under an optional limit in bytes, and chooses the batch size."""
 
     def __init__(self, limit: int | None, workers: int) -> None:
+        """Choose the batch size for `workers` threads. Raises EngineSetupError.
+
+        `limit` bounds the resident bytes of the whole process, and may shrink a batch to an eighth.
+        """
         self.limit = limit
-        self.batch = BATCH_ROWS * workers
+        self.batch = BATCH_ROWS * workers  # states expanded at a time
         self.baseline = 0  # bytes resident before the search
-        self.is_disk_full = False
+        self.is_disk_full = False  # a write failed, so the edges stay in memory
         self.movable = 0  # bytes in memory that can move to files, as of the last batch
         self.pinned = 0  # all other bytes: interned values, memoized steps and the interpreter
         if limit is None:
@@ -80,7 +84,10 @@ class MemoryManager:
         return (self.limit or 0) - reserved
 
     def require_available(self, needed: int = RESERVED_BYTES) -> None:
-        """Raise StoreError if the search must stop, because moving data to files cannot help."""
+        """Raise StoreError if the search must stop, because moving data to files cannot help.
+
+        `needed` is the number of bytes that must be left. It applies only if there is no limit.
+        """
         if self.limit is None:
             if available() < needed:
                 raise StoreError(NO_MEMORY)
@@ -102,6 +109,7 @@ class MemoryManager:
 
     def enforce_limit(self, search: StateGraph) -> None:
         """Spill whatever exceeds the limit. Raises StoreError if the search cannot continue."""
+        # Keep room for shards of the visited set to be loaded and rehashed.
         growth_reserve = SHARD_GROWTH_FACTOR * max(shard.size for shard in search.visited.shards)
         if self.limit is None:
             self.require_available(growth_reserve + BYTES_PER_BATCH_ROW * self.batch)
@@ -113,7 +121,10 @@ class MemoryManager:
             self.movable = movable_bytes(search)
 
     def _spill(self, search: StateGraph, budget: int) -> None:
-        """Move data to files until at most `budget` bytes of it remain in memory."""
+        """Move data to files until at most `budget` bytes of it remain in memory.
+
+        The logs go first, then the frontier, then shards of the visited set: the cheapest first.
+        """
         logs = [*search.logs.values(), search.edge_reactions]
         for log in logs:
             log.spill()

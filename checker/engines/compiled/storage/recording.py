@@ -53,10 +53,13 @@ class RecordedGraph:
         """Add the transitions of the next `count` states. A target of -1 is outside the graph.
 
         A step that lacks its required effect gets no edge, and one that a guard prunes leads to -1.
+
+        `target` and `step` list the transitions in order of their source state.
         """
         degree = candidates.size[:count].copy()
         if self.needs_effect.any():
             row = np.repeat(np.arange(count), degree)
+            # Drop the self-loops of the steps that count only if they change the state.
             kept = (row + self.count != target) | ~self.needs_effect[step]
             degree[:] = np.bincount(row[kept], minlength=count)
             target, step = target[kept], step[kept]
@@ -87,7 +90,11 @@ class RecordedGraph:
 
 
 def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) -> tuple[I32, U16]:
-    """Return the target and step of each transition of a batch's first `rows` states."""
+    """Return the target and step of each transition of a batch's first `rows` states.
+
+    The batch's new states have the ids from `first_new` on. A transition that leaves the state
+    constraint has the target -1.
+    """
     start = candidates.start[:rows]
     size = candidates.size[:rows]
     count = int(size.sum(dtype=np.int64))

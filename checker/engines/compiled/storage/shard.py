@@ -23,19 +23,24 @@ class Shard:
     """One shard of the visited set: an open-addressing table from fingerprints to state ids."""
 
     def __init__(self, width: int, folder: Path | None = None) -> None:
+        """`width` is the number of 64-bit words in a fingerprint. A spill goes to `folder`."""
         self.folder = folder
         self.width = width
-        self.count = 0
+        self.count = 0  # entries in use
         self.capacity = INITIAL_SHARD_CAPACITY
         self.is_spilled = False
         self.data = self._allocate()
         self.file: BinaryIO | None = None
         # Table positions, and the state ids to write there.
         self._deferred_ids: list[tuple[U32, U32]] = []
-        self._is_dirty = False
+        self._is_dirty = False  # whether loading applied ids that the file lacks
 
     def _allocate(self) -> NDArray[np.uint8]:
-        """Allocate one cache-aligned buffer for the fingerprint words and the state ids."""
+        """Allocate one cache-aligned buffer for the fingerprint words and the state ids.
+
+        A cache line has 64 bytes. The buffer has 8 * `width` bytes of fingerprint for each entry,
+        followed by a 4-byte id for each. Sets `address` to its start.
+        """
         data = np.zeros(self.size + 64, np.uint8)
         padding = -data.ctypes.data % 64
         self.address = data.ctypes.data + padding
@@ -83,7 +88,10 @@ class Shard:
         del old_data  # kept alive until here, because the kernel read it by address
 
     def spill(self, changed: bool = True) -> None:
-        """Free the memory, first writing the shard if its file is stale. Raises StoreError."""
+        """Free the memory, first writing the shard if its file is stale. Raises StoreError.
+
+        `changed` says that entries were added since the shard was loaded.
+        """
         if self.file is None:
             self.file = anonymous_file(self.folder)
             changed = True

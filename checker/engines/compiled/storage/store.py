@@ -78,6 +78,7 @@ class SpillableLog:
     """
 
     def __init__(self, dtype: DTypeLike, folder: Path | None = None, block: int = 1 << 19) -> None:
+        """`block` is the number of items in a block. The spill file is created in `folder`."""
         self.dtype = np.dtype(dtype)
         self.folder = folder
         self.block_size = block

@@ -48,7 +48,10 @@ class VisitedSet:
         return not any(shard.is_spilled for shard in self.shards)
 
     def _insert_resident(self, candidates: Candidates, rows: int, base: int) -> int:
-        """Insert on one thread, which is less than half the work of a concurrent insertion."""
+        """Insert on one thread, which is less than half the work of a concurrent insertion.
+
+        Returns how many successors of the first `rows` states are new. Their ids start at `base`.
+        """
         candidates.is_provisional = False
         row = new_count = 0
         while row < rows:  # the kernel returns early when a shard is full
@@ -79,10 +82,16 @@ class VisitedSet:
         base: int,
         spilled: list[int],
     ) -> int:
-        """Insert concurrently into the resident shards, then into each spilled shard in turn."""
+        """Insert concurrently into the resident shards, then into each spilled shard in turn.
+
+        Returns how many successors of the first `rows` states are new. Each first gets a
+        provisional id, from the rank of its earliest occurrence among all successors. A last pass
+        makes the ids consecutive from `base` on. `ranges` has each task's rows, and `spilled` the
+        indices of the shards on disk.
+        """
         candidates.is_provisional = True
         size = candidates.size[:rows].astype(np.int64)
-        first_rank = np.cumsum(size) - size
+        first_rank = np.cumsum(size) - size  # by row: the successors of all earlier rows
         resident = [index for index in range(visited.SHARDS) if index not in spilled]
         counts = self._insert_into(candidates, ranges, first_rank, base, shard_ids=resident)
         for index in spilled:
@@ -175,6 +184,7 @@ class VisitedSet:
             )
             rehashed[grown] = 1
         addresses = shard_addresses(self.shards)
+        # Growing a shard moves its entries, so the positions noted for them are stale.
         if rehashed.any():
             self.starmap(
                 visited.refresh_positions,
@@ -224,6 +234,7 @@ class VisitedSet:
         growing = []
         for index, (shard, added) in enumerate(zip(self.shards, additions.tolist(), strict=True)):
             shard.count += added
+            # Nearly full: it has room for at most 1/32 (about 3%) more entries.
             is_nearly_full = not shard.is_spilled and 32 * shard.vacancies <= shard.count
             if full[index] or (is_nearly_full and full.any()):
                 growing.append(index)

@@ -46,17 +46,27 @@ class AffectedChecks(NamedTuple):
 
 
 class CheckTables:
-    """The checks of one model. `add_value` must be called for each value id in turn."""
+    """The memoized safety predicates of one model.
+
+    A *check* is a predicate with a trie, which maps the value ids that it reads to 1 if it fails
+    and to 0 if it holds. A *bundle* is one check for several predicates on the same slots. Values
+    of a slot that no multi-slot check can tell apart form a *class*.
+
+    `add_value` must be called for each value id in turn.
+    """
 
     def __init__(self, model: Model, values: list[Value], lookup: LookupTrie, lock: Lock) -> None:
+        """`values` lists the interned values by id. `lock` guards the shared trie `lookup`."""
         self.values = values
         self.lookup = lookup
         self._lock = lock
-        # `TableArrays` documents these columns.
+        # A row has the trie root, a range of `slots`, the property or -1, and a range of `members`.
         self.table = Column(np.int32, 6)  # by check
+        # Lookups to make after a step. A row has the check, the trie node to continue from, a range
+        # of `slots`, and the only slot left to look up or -1.
         self.triggered = Column(np.int32, 5)
-        self.slots = Column(np.uint32)
-        self.members = Column(np.int32)
+        self.slots = Column(np.uint32)  # the slots that the checks read
+        self.members = Column(np.int32)  # the checks in each bundle
         self.may_violate = Column(np.uint8)  # by value
         self.index_in_slot = Column(np.int32)  # by value
         self.predicates: list[Predicate] = []  # by check
@@ -125,7 +135,11 @@ class CheckTables:
     def _add_group(
         self, node: int, prop: int, predicates: list[Predicate], members: tuple[int, int]
     ) -> int:
-        """Add the row of a check or bundle whose trie starts at `node`, and return its id."""
+        """Add the row of a check or bundle whose trie starts at `node`, and return its id.
+
+        `prop` is the index of its property, or -1 if it has no single one. `members` is a bundle's
+        range in `self.members`, and empty for a plain check.
+        """
         slots = predicates[0].reads
         reversed_node = -1
         lo, hi = self.slots.extend(slots)
@@ -140,6 +154,7 @@ class CheckTables:
         value = self.values[value_id]
         classes = self._classes[slot]
         projections = self._projections.get(slot)
+        # Values with equal projections form a class. Without projections, each is its own class.
         key = tuple([project(value) for project in projections]) if projections else value_id
         index, first = classes.setdefault(key, (len(classes), value_id))
         if first != value_id:
@@ -164,6 +179,7 @@ class CheckTables:
         slots = frozenset(touched)
         if slots not in self._affected:
             self._affected[slots] = self._checks_reading(slots)
+        # A leading slot is one with which the lookup of a multi-slot check can start.
         leading_slots, several, single = self._affected[slots]
         # Reactions share their rows if they write equivalent values to the leading slots.
         written = [new_ids.get(slot, -1) for slot in leading_slots]
@@ -177,6 +193,7 @@ class CheckTables:
         return self._trigger_ranges[key]
 
     def _checks_reading(self, slots: SlotSet) -> AffectedChecks:
+        """Return the invariants that read any of `slots`, split by how many slots they read."""
         checks = {check for slot in slots for check in self._invariants_by_slot.get(slot, ())}
         leading_slots: set[Slot] = set()
         several = []
@@ -184,6 +201,7 @@ class CheckTables:
         for check in sorted(checks):
             reads = self._groups[check].slots
             if len(reads) == 1:
+                # The check, its trie root, its range of `self.slots`, and its only slot.
                 single.append((check, *self.table[check][:3], reads[0]))
             else:
                 several.append((check, reads))
@@ -214,10 +232,14 @@ class CheckTables:
         return check, node, lo, hi, -1
 
     def trigger_all(self) -> tuple[int, int, int]:
-        """Like `trigger`, for an initial state, in which every invariant is checked."""
+        """Store the invariants to check in an initial state, which are all of them.
+
+        Returns (start, middle, end) in `triggered`; those from `middle` on read only one slot.
+        """
         all_slots = set(range(len(self._single)))
         first, middle, last = self.trigger(all_slots, new_ids={})
         # Copy the range: a step that changes every slot shares it.
+        # Invariants that read no slot go first: the check, its result, an empty range and no slot.
         constant = [(check, *self.table[check][:3], -1) for check in self._constant]
         start, end = self.triggered.extend(constant + self.triggered.items[first:last])
         return start, end - (last - middle), end
@@ -234,6 +256,7 @@ class CheckTables:
                 # A single-slot check may tell apart the values that share a bit.
                 covers_class = bool(path) or slots[0] not in self._projections
                 self._store(node, last, result, covers_class)
+            # A check of two slots has a second trie, which takes them in reverse order.
             if reversed_node >= 0:
                 self._store(self._walk(reversed_node, (last,)), path[0], result, covers_class=True)
 
@@ -250,7 +273,10 @@ class CheckTables:
         return False
 
     def _walk(self, node: int, path: Sequence[int]) -> int:
-        """Like `LookupTrie.walk`, but all values of one class lead to the same node."""
+        """Follow the value ids `path` from trie node `node`, and return the last node.
+
+        Missing nodes are created. All values of one class lead to the same node.
+        """
         lookup = self.lookup
         if not self._aliases:
             return lookup.walk(node, path)
@@ -264,7 +290,12 @@ class CheckTables:
         return node
 
     def _store(self, node: int, value: int, result: int, covers_class: bool) -> None:
-        """Store a result in the trie and, if it holds for the value's class, in the bit mask."""
+        """Store a result in the trie and, if it holds for the value's class, in the bit mask.
+
+        `result` is 1 if the check fails. `covers_class` says that all values of the class have this
+        result. The node's mask has a bit for each of the slot's first HOLDS_BITS classes, which is
+        set if the check is known to pass.
+        """
         if self.lookup.get(node, value) is None:
             self.lookup.put(node, value, result)
         if covers_class and not result and (bit := self.index_in_slot.items[value]) < HOLDS_BITS:
@@ -272,7 +303,10 @@ class CheckTables:
 
 
 def common_projections(predicates: list[Predicate]) -> dict[Slot, list[Projection]]:
-    """Return the multi-slot checks' projections, for each slot that none reads as a whole."""
+    """Return the multi-slot checks' projections, for each slot that none reads as a whole.
+
+    A projection is a function that extracts the part of a slot's value that a predicate uses.
+    """
     by_slot: dict[Slot, set[Projection | None]] = {}  # None stands for the whole value
     for predicate in predicates:
         if len(predicate.reads) > 1 and not predicate.reads_lazily:

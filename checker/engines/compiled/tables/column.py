@@ -23,6 +23,7 @@ class Column:
     """A growable list with a lazily synchronized array copy."""
 
     def __init__(self, dtype: DTypeLike, width: int | None = None) -> None:
+        """Items are tuples of `width` numbers, or plain numbers if `width` is None."""
         self.width = 1 if width is None else width
         self.items: list[Any] = []  # numbers, or tuples of them
         shape = (INITIAL_CAPACITY,) if width is None else (INITIAL_CAPACITY, width)

@@ -18,7 +18,11 @@ INSIDE, OUTSIDE, UNDECIDED, VARIES = range(4)
 
 
 class ConstraintTable:
-    """A model's state constraints, and the outcome of each reaction."""
+    """A model's state constraints, and the outcome of each reaction.
+
+    A *reaction* is a memoized effect of a step. Its outcome says whether it leads from a state
+    inside the constraints to one outside.
+    """
 
     def __init__(self, constraints: Sequence[Predicate], batch: BatchPredicates) -> None:
         self.constraints = constraints
@@ -30,7 +34,11 @@ class ConstraintTable:
                 self._read_with.setdefault(slot, set()).update(constraint.observed)
 
     def add_reaction(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
-        """Register the next reaction. It sets the `overwritten` slots to fixed values."""
+        """Register the next reaction, which changes the slots `touched`.
+
+        It sets the `overwritten` ones to fixed values. If the affected constraints read only those,
+        all its successors have the same outcome, which is UNDECIDED until the first is seen.
+        """
         needed = {read for slot in touched for read in self._read_with.get(slot, ())}
         if not needed:
             self.outcomes.append(INSIDE)

@@ -21,14 +21,18 @@ class LookupView:
     """
 
     def __init__(self) -> None:
-        self.table = np.zeros((INITIAL_CAPACITY, 2), np.int64)
+        self.table = np.zeros((INITIAL_CAPACITY, 2), np.int64)  # (key, result); key 0 is free
+        # Shifting a 64-bit hash right by this much gives a position in `table`.
         self.shift = np.uint64(64 - (INITIAL_CAPACITY.bit_length() - 1))
         self.synced = 0  # how much of the trie's pending list has been copied
         self.size: tuple[int, ...] = ()  # of the memo tables, when `arrays` was built
         self.arrays: TableArrays | None = None  # cached while the tables have this `size`
 
     def update(self, entries: array[int], total: int) -> None:
-        """Insert the unseen (key, result) pairs of `entries`, resizing for `total` entries."""
+        """Insert the unseen (key, result) pairs of `entries`, resizing for `total` entries.
+
+        `entries` alternates keys and results. Its first `synced` numbers are in the table already.
+        """
         capacity = len(self.table)
         while 2 * total >= capacity:  # stay under half full, for linear probing
             capacity *= 2
@@ -46,8 +50,10 @@ class LookupTrie:
     """Maps (node, value id) to a child node or, at the end of a path, to a result."""
 
     def __init__(self, views: int) -> None:
+        """Create an empty trie with `views` array copies, each for one group of kernel calls."""
         self.entries: dict[int, int] = {}  # keyed by node << 32 | value
         self.views = [LookupView() for _ in range(views)]
+        # A bit mask of the values for which a predicate is known to hold at this node.
         self.holds = Column(np.uint64)  # by node
         self.holds.append(0)  # node 0 is unused, because the key 0 marks a free entry
         self._new = array("q")  # flat (key, result) pairs that some view still lacks

@@ -20,7 +20,11 @@ class Tables(StepTables):
     """All memo tables of one model."""
 
     def arrays(self, view: int = 0) -> TableArrays:
-        """Return the kernels' snapshot of the tables, valid until the next call for this view."""
+        """Return the kernels' snapshot of the tables, valid until the next call for this view.
+
+        `view` selects a copy of the trie: 0 for expansion, or COMMIT_VIEW. With one worker, both
+        are the same copy.
+        """
         with self.lock:
             return self._arrays(self.lookup.views[view % len(self.lookup.views)])
 
@@ -80,7 +84,12 @@ class Tables(StepTables):
 
 
 def tables_for(model: Model, wide: bool, views: int) -> Tables:
-    """Return new tables, or those of the search that ended because a branch limit had to grow."""
+    """Return new tables, or those of the search that ended because a branch limit had to grow.
+
+    The branch limit is the number of outcomes that an action has steps for. `hints.learned` is a
+    dict that outlives a rebuild of the model, and keeps the latest tables. `wide` selects 128-bit
+    fingerprints, and `views` is the number of the kernels' copies of the trie.
+    """
     learned = {} if model.hints.learned is None else model.hints.learned
     tables: Tables | None = learned.pop("compiled", None)
     if (

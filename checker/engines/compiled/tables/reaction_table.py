@@ -34,18 +34,23 @@ class Causes(dict[int, Exception]):
 
 
 class InternedReactions(ValueTable):
-    """The reactions of one model, and the results of their appends and budget costs."""
+    """The reactions of one model, and the results of their appends and budget costs.
+
+    A *reaction* is the effect of a step on one combination of inputs, in terms of value ids.
+    """
 
     def __init__(self, model: Model, wide: bool, views: int) -> None:
+        """`wide` selects 128-bit fingerprints. `views` counts the kernels' copies of the trie."""
         super().__init__(model, wide)
         self.lookup = LookupTrie(views)
         self.causes = Causes()
-        self._unchanged = (0,) * self.width
-        # `TableArrays` documents these columns.
+        self._unchanged = (0,) * self.width  # the fingerprint change of a step that writes nothing
+        # By reaction: its input channel or -1, the start and end of its rows in `change`, the same
+        # for `appended`, and the start, middle and end of its rows in `checks.triggered`.
         self.reactions = Column(np.int32, 8)
-        self.delta = Column(np.uint64, self.width)
-        self.change = Column(np.uint32, 2)
-        self.appended = Column(np.uint32, 2)
+        self.delta = Column(np.uint64, self.width)  # by reaction: its writes' fingerprint change
+        self.change = Column(np.uint32, 2)  # a slot, and the id of its new value
+        self.appended = Column(np.uint32, 2)  # a slot, and the trie node that gives its new value
         self._initial_reaction: int | None = None
         self.lock = Lock()  # the expanding and committing threads both add entries
         self.checks = CheckTables(model, self.values, self.lookup, self.lock)
@@ -76,7 +81,10 @@ class InternedReactions(ValueTable):
     def _add_reaction(
         self, group: StepGroup, takes: Slot | None, old: dict[Slot, int], effect: Effect
     ) -> int:
-        """Store an effect on the value ids `old`, and return its reaction id.
+        """Store the effect of a step of `group`, and return its reaction id.
+
+        `takes` is the channel that the step receives from, if any. `old` has the value id in each
+        slot that it read.
 
         Unchanged values are omitted, except in the input channel, where they undo the receive. An
         append to a written slot is applied here. Other appends, and the budget cost, are looked up
@@ -102,6 +110,7 @@ class InternedReactions(ValueTable):
         keys = self.key.items
         for slot, value in changed.items():
             new_id = new_ids[slot] = self.intern(slot, value)
+            # The kernel accounts for the receive itself, so start from the channel's tail.
             old_id = self.tail[old[slot]] if slot == takes else old[slot]
             delta = tuple(map(xor, delta, map(xor, keys[old_id], keys[new_id])))
         touched = {*new_ids, *dict(looked_up)}
@@ -130,8 +139,10 @@ class InternedReactions(ValueTable):
 
     def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
         """Memoize the channels and the budget after a reaction of step `index` in state `row`."""
+        # The input channel, and the reaction's rows in `appended`.
         taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
         for slot, node in self.appended.items[lo:hi]:
+            # In the input channel, the received message is removed before the append.
             old_id = row[slot] if slot != taken else self.tail[row[slot]]
             if self.lookup.get(node, old_id) is None:
                 update, arguments = self._updates[node]

@@ -42,18 +42,33 @@ class CaseGroup(NamedTuple):
 
 
 class StepTables(InternedReactions):
-    """The memoized steps of one model."""
+    """The memoized steps of one model.
+
+    An action with several outcomes has one step for each; together they are a `StepGroup`. A *case*
+    is an outcome with one footprint (the slots that it accesses). Each case has a trie, which maps
+    the ids of its inputs to a *reaction*: the id of the memoized effect. A negative code in place
+    of an id means that the step is disabled or raises.
+    """
 
     def __init__(self, model: Model, wide: bool, views: int) -> None:
+        """Create the tables, which fill up as the kernels report missing entries.
+
+        `wide` selects 128-bit fingerprints instead of 64-bit ones. `views` is the number of array
+        copies of the trie: one for each thread that may update its copy while kernels read another.
+        """
         super().__init__(model, wide, views)
-        # By reaction: the first step that had it, the received message or -1, and the values read.
+        # By reaction: the index of the first step that had it, the id of the received message or
+        # -1, and the value id in each slot that it read.
         self.operands: dict[int, tuple[int, int, dict[Slot, int]]] = {}
-        # `TableArrays` documents the columns, both these and those by step.
-        self.takes = Column(np.int32)
-        self.start = Column(np.int32)
-        self.read_range = Column(np.int32, 2)
+        # Columns for the kernels, by case:
+        self.takes = Column(np.int32)  # the channel that it receives from, or -1
+        self.start = Column(np.int32)  # the root of its trie, or its result if it has no input
+        self.read_range = Column(np.int32, 2)  # the start and end of its rows in `read_slots`
+        # A row has a slot, and the id of its empty value if only emptiness matters to the case,
+        # otherwise WHOLE_VALUE.
         self.read_slots = Column(np.uint32, 2)
         self.cases: list[CaseGroup] = []  # by case
+        # By action, footprint and the identity of the footprint's message.
         self._case_groups: dict[tuple[Hashable, Footprint, str], CaseGroup] = {}
         self.evaluated = [0] * len(model.steps)  # by step: the number of evaluations
         self.has_failed_outcome = False  # one outcome of an action failed, and not all of them
@@ -66,16 +81,17 @@ class StepTables(InternedReactions):
         steps = self.model.steps
         groups = step_groups(self.model)
         self._step_groups = [group for group in groups for _ in range(group.size)]  # by step
-        self.selector = Column(np.int32)
-        self.selector_node = Column(np.int32)
-        self.guard = Column(np.int32)
-        self.guard_node = Column(np.int32)
-        self.input_channel = Column(np.int32)
-        self.needs_quiescence = Column(np.uint16)
+        self.selector = Column(np.int32)  # the slot whose value selects the footprint, or -1
+        self.selector_node = Column(np.int32)  # the trie that selects the case, or the only case
+        self.guard = Column(np.int32)  # the column of a state to test first (the budget), or -1
+        self.guard_node = Column(np.int32)  # the trie node with the results of that test
+        self.input_channel = Column(np.int32)  # the channel that it receives from, or -1
+        self.needs_quiescence = Column(np.uint16)  # which slots must be idle; 0 for none
         self.is_protocol = Column(np.uint8)
         self.flags = Column(np.uint8)
         self._receivers: dict[Slot, list[int]] = {}  # by slot: the steps that receive from it
         self._guarded: dict[Slot, list[int]] = {}  # by slot: the steps whose guards read it
+        # By value: the steps that are disabled in every state that contains it.
         self.disabled_steps = Column(np.uint64, max(1, ceil(len(steps) / 64)))  # a bit per step
         self.disabled_steps.extend([(0,) * self.disabled_steps.width] * len(self.values))
         for index in range(len(steps)):
@@ -89,14 +105,20 @@ class StepTables(InternedReactions):
         gates = {(i >> 6, slot) for slots in columns for i, slot in enumerate(slots) if slot >= 0}
         self.gate_slots = Column(np.uint32, 2)
         self.gate_slots.extend(sorted(gates))
+        # The outcome of a step's guards is passed in an extra column, after the state's slots.
         self.guarded_steps = [index for index, step in enumerate(steps) if step.guards]
         for column, index in enumerate(self.guarded_steps, start=len(self.model.layout.slots)):
             self._add_guard_column(index, column)
 
     def widen(self, model: Model) -> None:
-        """Switch to a model that differs only in having more steps per action."""
+        """Switch to a model that differs only in having more steps per action.
+
+        Memoized results are kept, except failures: an action may have failed only because it had
+        more outcomes than steps.
+        """
         assert not self.has_failed_outcome, "once discarded, it would look like a disabled outcome"
         indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
+        # By old step index: the new one.
         moved = [indices[step.action, step.arguments] for step in self.model.steps]
         evaluated = dict(zip(moved, self.evaluated, strict=True))
         self.evaluated = [evaluated.get(index, 0) for index in range(len(model.steps))]
@@ -156,6 +178,7 @@ class StepTables(InternedReactions):
             self._mark_disabled(value_id, self._receivers[slot])
         if steps := self._guarded.get(slot):
             codes = {step: self._evaluate_cost(step, value_id) for step in steps}
+            # 0 allows the step. A FAILED step is not skipped, so that the kernel reports it.
             self._mark_disabled(value_id, [s for s in steps if codes[s] not in (0, FAILED)])
 
     def _mark_disabled(self, value_id: int, steps: Iterable[int]) -> None:
@@ -178,7 +201,10 @@ class StepTables(InternedReactions):
         return self.lookup.put(self.guard_node.items[index], budget, code)
 
     def _add_guard_column(self, index: int, column: int) -> None:
-        """Make the kernel read the outcome of a step's guards from `column`; see `GuardTables`."""
+        """Make the kernel test the GUARD_* code in `column` before it fires step `index`.
+
+        `column` is an extra column after a state's slots. It takes the place of the budget test.
+        """
         step = self.model.steps[index]
         assert step.cost is None, "a step with guards cannot have a cost"
         assert not step.only_when_quiescent, "a step with guards cannot wait for quiescence"
@@ -200,7 +226,7 @@ class StepTables(InternedReactions):
     # ---- cases -----------------------------------------------------------------------------------
 
     def _intern_cases(self, group: StepGroup, footprint: Footprint) -> list[int]:
-        """Return the id of each step's case for a footprint."""
+        """Return the case id of each step of an action for a footprint, adding missing cases."""
         key = group.key, footprint, identity(footprint.message)
         cases = self._case_groups.get(key)
         if cases is None:
@@ -225,7 +251,10 @@ class StepTables(InternedReactions):
         return cases.ids
 
     def _select_cases(self, group: StepGroup, value_id: int) -> list[int]:
-        """Memoize and return each step's case, or a negative code, for a value of the selector."""
+        """Memoize and return each step's case, or a negative code, for a value of the selector.
+
+        The selector is the slot whose value decides which footprint the action has.
+        """
         _, select = self.model.hints.dynamic_footprints[group.step.action, group.step.arguments]
         steps = range(group.first, group.first + group.size)
         try:
@@ -259,7 +288,10 @@ class StepTables(InternedReactions):
                 self._memoize_appends(row, reaction, index)
 
     def _reaction(self, group: StepGroup, case_id: int, row: Row) -> int:
-        """Return a case's reaction in a state, or a negative code."""
+        """Return a case's reaction in a state, or a negative code.
+
+        `row` holds the state's value ids. The action is evaluated unless the result is memoized.
+        """
         footprint, reads, case_ids = self.cases[case_id]
         lookup = self.lookup
         roots = self.start.items
@@ -290,7 +322,10 @@ class StepTables(InternedReactions):
     def _evaluate(
         self, group: StepGroup, footprint: Footprint, message: int, row: Row
     ) -> list[int]:
-        """Run an action once, and return the reaction or the negative code of each step."""
+        """Run an action once, and return the reaction or the negative code of each step.
+
+        `message` is the id of the received message, or -1. `row` holds the state's value ids.
+        """
         self.evaluated[group.first] += 1
         old = {slot: row[slot] for slot in footprint.reads}
         head = None if message < 0 else self.messages[message]
@@ -306,6 +341,7 @@ class StepTables(InternedReactions):
                 codes.append(disabled_code(effect))
                 continue
             try:
+                # An outcome that failed is given as its exception.
                 if not isinstance(effect, Effect):
                     raise effect.with_traceback(None)
                 codes.append(self._add_reaction(group, footprint.takes, old, effect))
@@ -313,10 +349,14 @@ class StepTables(InternedReactions):
             except Exception as cause:
                 self.has_failed_outcome = True
                 codes.append(self._fail_outcome(group, choice, cause))
+        # The action may have fewer outcomes here than it has steps. The rest are disabled.
         return codes + [surplus_code(codes[0])] * (group.size - len(codes))
 
     def _fail_outcome(self, group: StepGroup, choice: int, cause: Exception) -> int:
-        """Record an exception for all steps that share this outcome, and return FAILED."""
+        """Record an exception for all steps that share this outcome, and return FAILED.
+
+        `choice` is the outcome's index in its action. Groups with equal keys share their cases.
+        """
         for other in self._step_groups:
             if other.key == group.key:
                 self._failed(other.first + choice, cause)

@@ -20,6 +20,7 @@ class ValueTable:
     """The values of one model. Their ids are unique across all slots."""
 
     def __init__(self, model: Model, wide: bool) -> None:
+        """`wide` selects 128-bit fingerprints instead of 64-bit ones."""
         self.model = model
         self.width = 2 if wide else 1  # 64-bit words per fingerprint
         self.values: list[Value] = []
@@ -28,12 +29,12 @@ class ValueTable:
         self.fingerprints = Fingerprints()
         self.messages: list[SlotItem] = []
         self._message_ids: dict[tuple[Slot, str], int] = {}
-        # By value; `TableArrays` documents these columns.
-        self.key = Column(np.uint64, self.width)
-        self.busy = Column(np.uint8)
-        self.head = Column(np.int32)
-        self.tail = Column(np.int32)
-        self.pop_delta = Column(np.uint64, self.width)
+        # Columns for the kernels, by value:
+        self.key = Column(np.uint64, self.width)  # what it XORs into a state's fingerprint
+        self.busy = Column(np.uint8)  # whether it means pending work
+        self.head = Column(np.int32)  # the id of a channel's first message, or -1
+        self.tail = Column(np.int32)  # the id of the channel without that message, or -1
+        self.pop_delta = Column(np.uint64, self.width)  # the fingerprint change of a receive
         self.input_slots: set[Slot] = set()  # those from which some step receives
 
     def intern(self, slot: Slot, value: Value) -> int:
@@ -53,6 +54,7 @@ class ValueTable:
         """Intern a new value of a state variable, fill in its table columns, and return its id."""
         is_busy = not self.model.idle(slot, value)  # it may raise, so no column has grown yet
         key = self.fingerprints.assign(self.model.layout.slots[slot].name, value)[: self.width]
+        # Only a non-empty channel from which some step receives has a first message and a rest.
         head = tail = -1
         if isinstance(value, tuple) and value and slot in self.input_slots:
             tail = self.intern(slot, value[1:])

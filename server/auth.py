@@ -36,6 +36,7 @@ def new_secret() -> bytes:
 
 
 def proof(secret: bytes, role: str, nonce: str, challenge: str) -> str:
+    """Return the HMAC by which the end in `role`, "dial" or "accept", proves the secret."""
     return hmac.new(secret, f"{role} {nonce} {challenge}".encode(), "sha256").hexdigest()
 
 

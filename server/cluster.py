@@ -39,10 +39,11 @@ class ControlConnection:
     """The driver's connection to a node."""
 
     def __init__(self, name: str, on_notification: Callable[[str, str, Any], None]) -> None:
+        """`on_notification` gets (node name, kind, data) for each line that is not a reply."""
         self.name = name
         self.on_notification = on_notification
-        self.error = ""
-        self.replies = deque[asyncio.Future[Any]]()
+        self.error = ""  # the first failure
+        self.replies = deque[asyncio.Future[Any]]()  # awaited, in the order of the commands
         self.wire = Connection(
             self.on_lines,
             lambda _: self.fail(f"the process of node {name} exited"),
@@ -59,6 +60,7 @@ class ControlConnection:
 
     def on_line(self, line: bytes) -> None:
         """Handle a reply or notification of the node."""
+        # A line is a JSON object whose first key is its kind. "re" answers the oldest command.
         (kind, data), *_ = json.loads(line).items()
         if kind == "re":
             reply = self.replies.popleft()
@@ -96,11 +98,15 @@ class Cluster:
     def __init__(
         self, config: NodeConfig, addresses: Mapping[str, Address], detection_delay: float | None
     ) -> None:
+        """Prepare a control connection to each of `addresses`, without opening it.
+
+        `detection_delay` is the most seconds until a node notices a disconnect; None: the default.
+        """
         self.config = config
         self.addresses = addresses
         self.detection_delay = detection_delay
         self.codec = control_codec(config.layout)
-        self.notified = asyncio.Event()
+        self.notified = asyncio.Event()  # set whenever a node reports something unasked
         self.nodes = {name: ControlConnection(name, self.on_notification) for name in addresses}
         self.reset(0, Random(0))
 
@@ -109,7 +115,8 @@ class Cluster:
         self.has_raised = False  # a handler has raised, which ends the run
         self.view = self.view_class(self.config.layout, self.config.initial[initial], self.nodes)
         self.rng = rng
-        self.connected = set[frozenset[str]]()
+        self.connected = set[frozenset[str]]()  # the pairs of nodes that have a socket
+        # Each node's pending requests to open or close links, at first those of its "wish" slot.
         self.requests: dict[str, Queue] = {
             name: self.config.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
         }
@@ -157,7 +164,10 @@ class Cluster:
                 )
 
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
-        """Return whether the nodes' reports show no pending work and no message on its way."""
+        """Return whether the nodes' reports show no pending work and no message on its way.
+
+        By peer, a report counts the messages that the node has `sent` and those that `came` to it.
+        """
         return not any(report["busy"] for report in reports.values()) and all(
             reports[to]["came"].get(sender) == number
             for sender, report in reports.items()
@@ -192,7 +202,11 @@ class Cluster:
         return is_enabled
 
     async def apply(self, effect: Any, actor: str, action: str) -> bool:
-        """Apply a move's effect to the nodes; return whether all accepted it."""
+        """Apply a move's effect to the nodes; return whether all accepted it.
+
+        `actor` is the node that logs the move, under the name `action`. ACT stands for an
+        application action of that node.
+        """
         if effect is ACT:
             return bool(await self.nodes[actor].request("act"))
         if isinstance(effect, Change):
@@ -212,13 +226,19 @@ class Cluster:
         await self.broadcast("go", self.nodes)
 
     def split(self, change: Change) -> dict[str, Change]:
-        """Return the part of each node whose handlers a change calls."""
+        """Return, by node, the share of a change that calls its handlers, if there is any.
+
+        A pair (node, peer) in `change.falls` is skipped if the node no longer has that link.
+        """
         falls = [pair for pair in change.falls if pair[1] in self.view.links[pair[0]]]
         parts = {name: local_change(change, falls, name) for name in self.nodes}
         return {name: part for name, part in parts.items() if part != Change()}
 
     async def send_parts(self, parts: Mapping[str, Any], actor: str, action: str) -> bool:
-        """Make the nodes apply their parts and resume; return whether all accepted them."""
+        """Make the nodes apply their parts and resume; return whether all accepted them.
+
+        `parts` holds each node's share of one move. Only `actor` is told the move's name, `action`.
+        """
         done = await asyncio.gather(
             *(
                 self.nodes[name].request(
@@ -234,12 +254,16 @@ class Cluster:
         return self.rng.uniform(0, DETECTION_DELAY if longest is None else longest)
 
     async def apply_change(self, change: Change, actor: str, action: str) -> bool:
-        """Close and open the links of a change, then run its handlers; return if all accepted."""
+        """Close and open the links of a change, then run its handlers; return if all accepted.
+
+        `actor` is the node that logs the move, under the name `action`.
+        """
         parts = self.split(change)
         only_injects = change == Change(tells=change.tells)
         if not only_injects:
             await self.broadcast("hold", parts)
-        self.requests |= dict.fromkeys(change.forgets, ())
+        self.requests |= dict.fromkeys(change.forgets, ())  # these nodes lose their state
+        # The links that go down, and the (node, peer) ends that notice it only later.
         closed, undetected = self.view.apply_change(change)
         ends = [end for u, v in closed for end in ((u, v), (v, u))]
         self.connected -= {frozenset(end) for end in ends}
@@ -254,6 +278,6 @@ class Cluster:
             await self.nodes[v].request("parts", of=u, sent=sent)
         await self.dial([pair[:2] for pair in (*change.opens, *change.meets)])
         is_done = await self.send_parts(parts, actor, action)
-        if is_done and change.ground is not None:
+        if is_done and change.ground is not None:  # the environment's new state
             self.view.ground = change.ground
         return is_done

@@ -59,9 +59,10 @@ class Driver:
     def __init__(
         self, config: NodeConfig, addresses: Mapping[str, Address], timing: RunTiming
     ) -> None:
+        """Prepare to drive the nodes that listen at `addresses`, without connecting yet."""
         self.config = config
         self.timing = timing
-        self.latency = latency_range(config.layout)
+        self.latency = latency_range(config.layout)  # (min, max) in seconds; None if not timed
         self.moves = runtime_moves(config.layout)
         cluster_class = TcpCluster if uses_tcp(config.layout) else Cluster
         self.cluster = cluster_class(config, addresses, timing.detection_delay)
@@ -116,7 +117,11 @@ class Driver:
         )
 
     async def apply_moves(self, deadline: float) -> bool:
-        """Apply enabled moves at random; return whether the run ended before the deadline."""
+        """Apply enabled moves at random; return whether the run ended before the deadline.
+
+        It also serves the nodes' link requests. While nothing happens, polling backs off
+        exponentially. Returns False if a handler raised.
+        """
         loop = asyncio.get_running_loop()
         cluster = self.cluster
         pause = MIN_POLL_INTERVAL
@@ -138,7 +143,11 @@ class Driver:
         return False
 
     async def serve_requests(self) -> bool:
-        """Serve at most one link request of each node, and return whether any was served."""
+        """Serve at most one link request of each node, and return whether any was served.
+
+        A request asks to open or close links. Without declared latency, each is skipped a quarter
+        of the time. A node's dials that would fail are `FAILED_DIAL_INTERVAL` apart.
+        """
         cluster = self.cluster
         now = asyncio.get_running_loop().time()
         has_served = False
@@ -158,7 +167,11 @@ class Driver:
         return [move for move in self.moves if self.cluster.view.effect_of(move) is not None]
 
     async def await_options(self, due: float) -> list[RuntimeMove] | None:
-        """Return the moves that may happen next, or None if the run is over."""
+        """Return the moves that may happen next, or None if the run is over.
+
+        Before the time `due`, moves are offered only if the network is quiescent. An empty list
+        means that the caller should ask again.
+        """
         cluster = self.cluster
         interval = self.timing.move_interval
         enabled = self.enabled_moves() if asyncio.get_running_loop().time() >= due else []
@@ -184,6 +197,8 @@ class Driver:
         """
         now = asyncio.get_running_loop().time()
         longest = self.timing.move_interval
+        # `latency` is (min, max) in timed mode, else None. Even then, a quarter of the moves come
+        # at once.
         if not self.latency or self.rng.random() < 0.25:
             return now
         if longest is None:
@@ -194,7 +209,11 @@ class Driver:
         return now + self.rng.uniform(0, longest)
 
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
-        """Apply a random move, perhaps with concurrent injections; return whether any happened."""
+        """Apply a random move, perhaps with concurrent injections; return whether any happened.
+
+        An injection only hands a node a message or an application action. If the chosen move is
+        one, each other node gets one of its own with probability 1/2.
+        """
         groups: dict[object, list[RuntimeMove]] = {}  # a budget counts once, whatever its size
         for move in options:
             groups.setdefault(move.fault or id(move), []).append(move)

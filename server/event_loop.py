@@ -76,6 +76,7 @@ class Timers:
     """
 
     def __init__(self, on_due: Callable[[], object], rng: Random, repeats_idle: bool) -> None:
+        """`on_due` is called when a timer expires, and `rng` draws the durations."""
         self.on_due = on_due
         self.rng = rng
         self.repeats_idle = repeats_idle
@@ -101,7 +102,10 @@ class Timers:
             self.due.pop(name, None)
 
     def update(self, ranges: Mapping[str, tuple[float, float]], since: float | None = None) -> None:
-        """Start the listed timers that are not running, at `since` or now; cancel all others."""
+        """Start the listed timers that are not running, at `since` or now; cancel all others.
+
+        `ranges` lists each timer's (shortest, longest) duration in seconds.
+        """
         self.cancel(*self.running.keys() - ranges.keys())
         for name, (low, high) in ranges.items():
             if name in self.running or (name in self.idle and not self.repeats_idle):
@@ -142,12 +146,15 @@ class NodeLoop(ABC):
         self.collects_log = True  # in `log`, for a driver
         self.max_queued = MAX_QUEUED_MESSAGES
         self.last_warning = ""
-        self.latency = latency_range(config.layout)
+        self.latency = latency_range(config.layout)  # (min, max) in seconds; None if not timed
         self.reset(0)
         self.is_paused = False
 
     def reset(self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0) -> None:
-        """Return to an initial state; see `SocketNode.on_begin`."""
+        """Return to the initial state with index `initial`, and forget the previous run.
+
+        `loses` is the probability of losing a message, and `delay` the added latency in seconds.
+        """
         state = self.config.initial[initial]
         terms = self.config.codec if self.config.keeps_log else None
         self.node = NodeRunner(
@@ -164,12 +171,14 @@ class NodeLoop(ABC):
         self.closed_peers = set[str]()  # those whose link this node closed on purpose
         self.blocked = set[str]()  # the peers whose messages a partition stops
         self.timers = Timers(self.wake, self.rng, repeats_idle=self.node.is_live)
-        self.undelivered = deque[tuple[str, Any]]()
+        self.undelivered = deque[tuple[str, Any]]()  # (receiver, message) to hand back to the node
         self.log = list[bytes]()
         self.has_actions = False  # as last told to the driver
         self.defers_actions = False  # the latest `act` did nothing, and no step has followed
         self.has_backlog = False  # the last batch did not handle everything
+        # Requests to open or close links.
         self.requests = state.get(("wish", self.name, ""), ())  # used only without a driver
+        # The messages that are in this node's outgoing channels in the initial state.
         self.initial_sends = deque(
             (to, message) for to in self.layout.nodes for message in state.get((self.name, to), ())
         )
@@ -201,7 +210,11 @@ class NodeLoop(ABC):
     # ---- Handlers --------------------------------------------------------------------------------
 
     def guarded(self, action: Callable[..., Any], *arguments: Any) -> Any:
-        """Run code that calls handlers. Once one has raised, the node does nothing in this run."""
+        """Run code that calls handlers. Once one has raised, the node does nothing in this run.
+
+        First, unless paused, it sends the initial state's messages and starts the node, if that is
+        still to do. Returns the result of `action`, or None after an exception.
+        """
         try:
             while self.initial_sends and not self.is_paused:
                 self.send(*self.initial_sends.popleft())
@@ -271,7 +284,11 @@ class NodeLoop(ABC):
         return bool(self.loss_rate) and self.rng.random() < self.loss_rate
 
     def process_inboxes(self) -> None:
-        """Handle the pending messages and timeouts, then send acknowledgements."""
+        """Handle the pending messages and timeouts, then send acknowledgements.
+
+        Undelivered messages are handed back to the node first. After `BATCH_SIZE` rounds it yields
+        to the event loop. The driver is told whether the application now has an action to perform.
+        """
         self.has_backlog = False
         for _ in range(BATCH_SIZE):
             if self.is_paused:
@@ -300,6 +317,9 @@ class NodeLoop(ABC):
         """Deliver one message of a link; return whether one was consumed.
 
         On an unordered channel, messages behind a deferred one are tried too.
+
+        A message is also consumed, without a handler call, if a partition blocks its sender or it
+        is lost at random. The first `stale_count` messages were sent before a graceful close.
         """
         if not link.inbox or not link.up:
             return False
@@ -355,7 +375,11 @@ class NodeLoop(ABC):
         self.timers.update(ranges, since)
 
     def reset_peer_timer(self, other: str) -> None:
-        """Cancel the timer named after `other`; `update_timers` restarts it."""
+        """Cancel the timer named after the peer `other`, on traffic to or from it.
+
+        `update_timers` restarts it. In timed mode, which declares a `latency`, timers are left
+        alone.
+        """
         if other in self.timers.running and other != self.name and not self.latency:
             self.timers.cancel(other)
 

@@ -9,12 +9,15 @@ from .wire import Connection, Link
 
 
 class LinkNode(SocketNode):
+    """A node with one acknowledged link per peer."""
+
     def poll_links(self) -> bool:
         # Every link gets its turn, and a handler may add links.
         delivered = [self.deliver_next(link) for link in [*self.links.values()]]
         return any(delivered)
 
     def attach(self, wire: Connection) -> bool:
+        """Adopt a peer's socket, and return whether the node has yet to learn of the link."""
         if (old := self.link(wire.peer).wire) is not None:
             self.connection_lost(old)  # the peer reconnected before we saw it leave
         wire.delay = self.draw_delay(wire.peer)
@@ -53,7 +56,11 @@ class LinkNode(SocketNode):
         return self.link(of).delivered
 
     def on_falls(self, of: str, taken: int, after: float | None) -> None:
-        """Acknowledge `taken` messages, and detect the disconnect from `of` in `after` seconds."""
+        """Handle the driver's notice that the link to the peer `of` has gone down.
+
+        The peer has consumed the first `taken` messages. The node detects the disconnect in `after`
+        seconds; None means that the move itself tells it.
+        """
         self.link(of).on_ack(taken)
         if after is not None:
             self.schedule(after, self.detect_disconnect, of, self.link(of))

@@ -52,7 +52,11 @@ class SocketNode(NodeLoop):
         return not (self.latency or has_timers)
 
     def draw_delay(self, peer: str) -> float:
-        """Return the latency to add to a new socket's input."""
+        """Return the latency to add to a new socket's input.
+
+        In a driven run with faults, half of the sockets get random extra latency, so that a fault
+        can catch messages in flight.
+        """
         may_vary = self.run and has_faults(self.layout) and self.may_delay_input(peer)
         is_slow = may_vary and self.rng.random() < 0.5
         return self.delay + (self.rng.uniform(0, MAX_JITTER) if is_slow else 0)
@@ -95,7 +99,11 @@ class SocketNode(NodeLoop):
         self.limit_inbox(wire, link)
 
     def limit_inbox(self, wire: Connection, link: Link) -> None:
-        """Slow a fast sender down, and reject one whose messages pile up although there is time."""
+        """Slow a fast sender down, and reject one whose messages pile up although there is time.
+
+        `has_backlog` means that the node is behind with its input. Otherwise, a long inbox consists
+        of messages that the node defers.
+        """
         if self.has_backlog and not self.has_raised and len(link.inbox) > MAX_BACKLOG:
             wire.transport.pause_reading()
             asyncio.get_running_loop().call_soon(self.limit_inbox, wire, link)
@@ -151,10 +159,15 @@ class SocketNode(NodeLoop):
         self.attach(wire)
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
-        """Apply this node's part in a move. Return False if it defers the injected message."""
+        """Apply this node's part in a move. Return False if it defers the injected message.
+
+        `change` is a `Change`, `Crash` or `Restart`. `moves` is the move's name if this node is its
+        actor, else empty. The node resumes if it was paused.
+        """
         closed = [peer for _, peer in change.falls] if isinstance(change, Change) else []
         in_flight = {other: link.unacknowledged for other, link in self.links.items()}
         effects = self.node.apply_move(change, in_flight, moves, self.rng.choice)
+        # A node that restarts without its state does not get its undelivered messages back.
         if isinstance(change, Change) and change.forgets and self.node.state.up:
             self.undelivered.clear()
         self.closed_peers.update(closed)
@@ -172,7 +185,10 @@ class SocketNode(NodeLoop):
             self.is_paused = True  # nobody would collect its growing log
 
     def adopt_driver(self, wire: Connection, do: str, arguments: dict[str, Any]) -> None:
-        """Hand the node to a driver. Raises ValueError unless its first command begins a run."""
+        """Hand the node to a driver. Raises ValueError unless its first command begins a run.
+
+        `do` is the name of that command, and `arguments` are its parameters.
+        """
         types = {"initial": int, "seed": str, "loses": int | float, "delay": int | float}
         is_typed = all(isinstance(value, types.get(key, ())) for key, value in arguments.items())
         is_known = arguments.get("initial") in range(len(self.config.initial))
@@ -237,7 +253,11 @@ class SocketNode(NodeLoop):
         self.is_paused = True
 
     def on_part(self, change: Any, moves: str) -> bool:
-        """Apply this node's part in a move, and return whether it was accepted."""
+        """Apply this node's part in a move, and return whether it was accepted.
+
+        `change` is the encoded part. `moves` is the move's name if this node is its actor, else
+        empty. A handler that raises counts as accepting.
+        """
         return bool(
             self.guarded(self.apply_move, self.control_codec.decode(change), moves)
             or self.has_raised
@@ -251,7 +271,11 @@ class SocketNode(NodeLoop):
         return has_acted or self.has_raised
 
     def on_report(self) -> dict[str, Any]:
-        """Return whether work is pending, and the message counts of each link."""
+        """Return whether work is pending, and the message counts of each link.
+
+        By peer, `sent` and `came` count the messages sent and arrived. `waits` counts those that
+        have arrived but are not handled yet, and `lost` the injected losses.
+        """
         connected = {other: link for other, link in self.links.items() if link.wire and link.up}
         return {
             "busy": bool(self.undelivered or self.timers.is_busy or self.has_backlog),

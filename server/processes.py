@@ -66,7 +66,10 @@ def run_child(
     read_end: int,
     write_end: int,
 ) -> None:
-    """Serve one node until the parent's end of the pipe closes."""
+    """Serve one node until the parent's end of the pipe closes.
+
+    `read_end` and `write_end` are the inherited descriptors of that pipe, which is never written.
+    """
     for number in (signal.SIGINT, signal.SIGHUP):  # the parent handles them
         signal.signal(number, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)

@@ -106,7 +106,12 @@ async def serve_requests(node: SocketNode, addresses: Mapping[str, Address]) -> 
 
 
 async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> bool:
-    """Serve the first `Open` and `Close` request. Return False if a peer could not be reached."""
+    """Serve the first `Open` and `Close` request. Return False if a peer could not be reached.
+
+    It plans the change as if all peers were reachable, dials, and applies what succeeded. `serve`
+    returns a request's link changes and the rest of the queue. Also returns False, to be retried,
+    if a link to close has not been connected yet.
+    """
     planned, _ = serve(node.name, node.requests, node.node.state.links, down=())
     if any(awaits_socket(node, peer) for _, peer in planned.falls if peer in addresses):
         return False  # what was sent before `Close` must arrive

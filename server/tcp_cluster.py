@@ -28,7 +28,11 @@ class TcpCluster(Cluster):
         return LATE_DETECTION if is_late else super().draw_detection_delay()
 
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
-        """If only late ends have anything left to do, also let one of them notice."""
+        """Return whether the nodes are idle and have noticed every ended connection.
+
+        If only such detections remain (`withheld`) and their delay was not set by the user, one
+        node is told to notice now.
+        """
         if not await super().is_quiescent(reports):
             return False
         late = [name for name, report in reports.items() if report["withheld"]]
@@ -37,6 +41,7 @@ class TcpCluster(Cluster):
         return not late
 
     async def try_move(self, move: RuntimeMove) -> bool:
+        """Apply a move if it is enabled. A node that moves or crashes is paused first."""
         if move.action not in ("walk", "crash"):
             return await super().try_move(move)
         await self.nodes[move.actor].request("hold")  # its links are now up to date
@@ -45,6 +50,7 @@ class TcpCluster(Cluster):
         return is_done
 
     async def apply(self, effect: Any, actor: str, action: str) -> bool:
+        """Apply a move's effect. A crash of `actor` first breaks all its connections."""
         if not isinstance(effect, Crash):
             return await super().apply(effect, actor, action)
         links = [(actor, peer) for peer in sorted(self.view.links[actor])]
@@ -54,12 +60,17 @@ class TcpCluster(Cluster):
         return is_done
 
     async def apply_change(self, change: Change, actor: str, action: str) -> bool:
+        """End and open a change's connections, run its handlers, and return if all accepted.
+
+        Connections end gracefully only if the node `actor` asked for it: `action` is "relink".
+        """
         parts = self.split(change)
         held = await self.hold_and_sever(change, is_graceful=action == "relink")
         for dialler, acceptor in change.opens:
             self.requests[acceptor] = without_close(self.requests[acceptor], dialler)
         await self.dial(change.opens)
         is_done = await self.send_parts(parts, actor, action)
+        # The nodes in `parts` have resumed by applying their part.
         await self.broadcast("go", held - parts.keys())
         return is_done
 
@@ -68,6 +79,7 @@ class TcpCluster(Cluster):
         links = (*change.falls, *change.cuts, *change.opens)
         held = {name for link in links for name in link if name in self.nodes}
         await self.broadcast("hold", held)
+        # `unaware` holds the (node, peer) ends that have yet to notice.
         ended, unaware = self.view.apply_change(change)
         self.connected -= {*map(frozenset, ended)}
         await asyncio.gather(

@@ -41,6 +41,8 @@ class TcpLink(Link):
 
 
 class TcpNode(SocketNode):
+    """A node whose links are TCP connections. Ended ones may overlap the newest to a peer."""
+
     def reset(self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0) -> None:
         super().reset(initial, seed, loses, delay)
         self.connections: list[TcpLink] = []  # until `link_down`
@@ -66,6 +68,10 @@ class TcpNode(SocketNode):
         return next(link for link in self.connections if link.wire is wire)
 
     def attach(self, wire: Connection) -> bool:
+        """Adopt a socket, and return whether it is a new connection, which ends the previous one.
+
+        Otherwise it is the first socket of a link that was up in the initial state.
+        """
         peer = wire.peer
         is_new = peer not in self.links or self.links[peer].wire is not None
         if is_new:
@@ -95,6 +101,7 @@ class TcpNode(SocketNode):
             link.wire.ignore_input()
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
+        """Also drop all connections in a crash, and cancel any `Close` of a peer that dials in."""
         if isinstance(change, Crash):
             for link in [*self.connections]:
                 self.abandon(link)
@@ -109,7 +116,12 @@ class TcpNode(SocketNode):
         return self.deliver_next(self.link(self.name)) or handled > 0
 
     def poll(self, link: TcpLink) -> bool:
-        """Deliver a connection's next message or notice its end; return whether either happened."""
+        """Deliver a connection's next message or notice its end; return whether either happened.
+
+        After a fault (`is_broken`), a random suffix of the inbox is lost once all input has arrived
+        (`is_drained`). The end is noticed when nothing more can be delivered, unless the driver
+        delays that (`is_withheld`). A partition (`blocked`) stops all deliveries.
+        """
         if link.is_broken and link.is_drained:
             link.is_broken = False
             for _ in range(self.rng.randint(0, len(link.inbox))):

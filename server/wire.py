@@ -44,7 +44,7 @@ class Connection(asyncio.Protocol):
         self.partial_line = bytearray()
         self.outgoing = list[bytes]()
         self.delay = 0.0  # seconds added to the latency of all input
-        self.delayed = deque[Callable[[], None]]()
+        self.delayed = deque[Callable[[], None]]()  # input events that wait for `delay`
         self.peer = ""  # set by the greeting
         self.answered = asyncio.Event()  # the other end has sent something, or hung up
 
@@ -71,6 +71,7 @@ class Connection(asyncio.Protocol):
         self.split_lines(data)
 
     def split_lines(self, data: bytes) -> None:
+        """Pass on the lines that `data` completes, and keep the unfinished rest."""
         *lines, tail = data.split(b"\n")
         if lines and self.partial_line:
             lines[0] = bytes(self.partial_line) + lines[0]
@@ -172,6 +173,7 @@ class LineCodec:
     def __init__(
         self, encode: Callable[[Any], Any], decode: Callable[[Any], Any], key: Callable[[Any], Any]
     ) -> None:
+        """`encode` and `decode` convert to and from JSON data; `key` gives a cache key."""
         self.encode = encode
         self.decode = decode
         self.key = key
@@ -200,6 +202,7 @@ class Link:
     """A node's end of a link."""
 
     def __init__(self, peer: str, number: int | None = None) -> None:
+        """Start without a socket. The counters count messages since the link was created."""
         self.peer = peer
         self.number = number  # only TCP connections have numbers
         self.wire: Connection | None = None
@@ -208,7 +211,7 @@ class Link:
         self.sent = 0
         self.acknowledged = 0  # of those sent
         self.delivered = 0  # of the peer's messages
-        self.last_ack_sent = 0
+        self.last_ack_sent = 0  # the value of `delivered` that the peer was last told
         self.dropped = 0  # by overflow
         self.inbox = deque[Any]()
         self.stale_count = 0  # the peer's first messages, sent before the two last parted
@@ -226,7 +229,10 @@ class Link:
             self.wire.send_line(codec.to_line(message))
 
     def drop_oldest(self) -> None:
-        """Forget an unacknowledged message. If it was transmitted, it can still arrive."""
+        """Forget an unacknowledged message. If it was transmitted, it can still arrive.
+
+        Without a socket it was never transmitted, so it no longer counts as sent.
+        """
         self.unacknowledged.popleft()
         if self.wire is None:
             self.sent -= 1

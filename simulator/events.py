@@ -61,12 +61,13 @@ class EventTable:
     """Relates a model's steps to messages, timers and time."""
 
     def __init__(self, model: Model, layout: NodeLayout) -> None:
+        """Find the step that advances the clock, those that fire timers, and those that lose."""
         self.model = model
         self.layout = layout
         self.queues = Queues(model, layout)
         self.tick = (model_tick(model) or 0) / MICROSECONDS  # 0 if the model is not timed
         self.tick_step = len(model.steps) - 1 if self.tick else None
-        self.timer_owners: dict[int, str] = {}  # by step
+        self.timer_owners: dict[int, str] = {}  # by step, the node whose timer it fires
         losses: dict[Hashable, int] = {}
         for index, step in enumerate(model.steps):
             if step.action == "lose":
@@ -107,10 +108,12 @@ class EventTable:
         subject: Any = None
         has_subject = step.action in ("deliver", "act") or owner is not None
         if has_subject and step.fairness_class is not None and queue is None:
+            # A fairness class ends with what the step acts on: a message, action or timer name.
             try:
                 subject = step.fairness_class(step_input(step, state))[-1]  # type: ignore[index]
             except HandlerError as error:
                 subject = error.call
+        # "way" numbers a handler's alternatives, and "which" the things that it could act on.
         arguments = tuple([pair for pair in step.arguments if pair[0] not in ("way", "which")])
         timer = None if owner is None else (owner, subject)
         return ScheduledEvent(step.action, arguments, subject, queue=queue, timer=timer)
@@ -156,12 +159,19 @@ def node_events(layout: NodeLayout, step: Step, state: State) -> Sequence[object
 def appended_resets(
     layout: NodeLayout, name: str, node: Any, calls: Sequence[Any]
 ) -> Iterator[tuple[str, str, tuple[str]]]:
-    """Yield the timer resets of handler calls that a step appends to a node's slot."""
+    """Yield the timer resets of handler calls that a step appends to a node's slot.
+
+    `calls` are (handler name, *arguments), which are replayed in turn on `node`, the state of the
+    node `name`. Each reset is (name, "reset_timer", (timer name,)).
+    """
     for event, *arguments in calls:
         node, sends = layout.react_deterministically(name, node, event, *arguments)
         yield from ((name, "reset_timer", (s.name,)) for s in sends if isinstance(s, ResetTimer))
 
 
 def position(step: Step) -> Hashable:
-    """Return the channel, and the place in it, of the message that a step delivers or loses."""
+    """Return the channel, and the place in it, of the message that a step delivers or loses.
+
+    The first two arguments name the channel's ends. On a FIFO channel the place is None.
+    """
     return step.arguments[:2], dict(step.arguments).get("which")

@@ -26,13 +26,17 @@ class Queues:
     """Finds the queues in a model's states."""
 
     def __init__(self, model: Model, layout: NodeLayout) -> None:
+        """Find the slots of the state that hold messages in flight."""
+        # `takes` is the FIFO channel whose first message a step consumes, if any.
         takes = (step.footprint.takes for step in model.steps)
         self.fifo = {slot: QueueKey(slot) for slot in takes if slot is not None}
+        # The slot ("ended", u, v) holds the ended TCP connections of the channel (u, v).
         self.ended = {  # the channel, by the slot of its ended connections
             slot: layout.slot[name[1:]]
             for name, slot in layout.slot.items()
             if has_tag(name, "ended") and name[1:] in layout.slot
         }
+        # In timed mode, the copies of one message on an unordered channel form a queue.
         has_copies = model_tick(model) is not None and not layout.policy.is_fifo
         self.unordered = [layout.slot[channel] for channel in layout.channels] if has_copies else []
 
@@ -50,7 +54,11 @@ class Queues:
         return lengths
 
     def source(self, step: Step, state: tuple[Any, ...]) -> QueueKey | None:
-        """Return the queue from which an enabled step takes a message, if any."""
+        """Return the queue from which an enabled step takes a message, if any.
+
+        `takes` names a FIFO channel. Otherwise `serves` may name the slot of a channel's ended TCP
+        connections, or an unordered channel.
+        """
         if step.footprint.takes is not None:
             return self.fifo[step.footprint.takes]
         if step.serves in self.ended:
@@ -60,7 +68,11 @@ class Queues:
         return None
 
     def has_older_copy(self, step: Step, state: tuple[Any, ...]) -> bool:
-        """Return whether an enabled step delivers a message that is not the first of its queue."""
+        """Return whether an enabled step delivers a message that is not the first of its queue.
+
+        That is possible only on an unordered channel, where equal messages form a queue. `latest`
+        is a message's deadline, so it is smaller for an older copy.
+        """
         if step.serves not in self.unordered:
             return False
         message = selected(step, channel := state[step.serves])
@@ -68,5 +80,8 @@ class Queues:
 
 
 def selected(step: Step, channel: tuple[Timed, ...]) -> Timed:
-    """Return the message of an unordered channel that a step delivers."""
+    """Return the message of an unordered channel that a step delivers.
+
+    The step's argument `which` counts the distinct messages from 1.
+    """
     return distinct(channel)[int(dict(step.arguments).get("which", 1)) - 1]

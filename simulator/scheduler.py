@@ -35,15 +35,19 @@ class Scheduler:
         self.steps = table.model.steps
         self.latency = timing.latency or DEFAULT_LATENCY
         self.now = 0.0
-        self.end = timing.most
+        self.end = timing.most  # when the run is cut off; moves postpone it
         self.simultaneous = 0  # consecutive steps that took no time
         self.moves_made: set[ScheduledEvent] = set()
-        self.deadlines: dict[ScheduledEvent, float] = {}
-        self.arrivals: dict[QueueKey, list[float]] = {}
-        self.timers: dict[Timer, float] = {}
+        self.deadlines: dict[ScheduledEvent, float] = {}  # of the enabled events
+        self.arrivals: dict[QueueKey, list[float]] = {}  # of each queue's messages, sorted
+        self.timers: dict[Timer, float] = {}  # when each running timer expires
 
     def choose(self, agenda: Agenda) -> int | None:
-        """Advance the time and return the next step, or None if the run is over."""
+        """Advance the time and return the next step, or None if the run is over.
+
+        A step is returned as its index. The event with the earliest deadline happens, and ties are
+        broken at random. In a timed model, a clock tick that is due no later comes first.
+        """
         self.track_messages(agenda.queues)
         self.track_timers(agenda.timers)
         self.deadlines = {event: self.deadline(event, agenda) for event in agenda.events}
@@ -59,7 +63,10 @@ class Scheduler:
         return self.take(self.pick(earliest), agenda)
 
     def take(self, event: ScheduledEvent, agenda: Agenda) -> int:
-        """Return one of the event's steps, and drop the deadlines that it ends."""
+        """Return one of the event's steps, and drop the deadlines that it ends.
+
+        With probability `timing.loss`, a delivery is replaced by the step that loses its message.
+        """
         index = self.pick(agenda.events[event])
         del self.deadlines[event]
         if event.timer is not None:
@@ -76,7 +83,11 @@ class Scheduler:
         return index
 
     def extends_run(self, event: ScheduledEvent, step: Step) -> bool:
-        """Return whether it is a new listed move, or a fault or recovery with a finite budget."""
+        """Return whether `step` postpones the time at which the run is cut off.
+
+        A listed move does so the first time, and a fault or recovery if its budget is finite. So a
+        run is extended only finitely often. A budget is one number, or one per node (`who`).
+        """
         arguments = dict(step.arguments)
         layout = self.table.layout
         if "budget" in arguments and isinstance(layout, NetworkLayout):
@@ -100,7 +111,10 @@ class Scheduler:
         return time
 
     def track_messages(self, lengths: Mapping[QueueKey, int]) -> None:
-        """Schedule the new messages, and forget those that vanished with their link."""
+        """Schedule the new messages, and forget those that vanished with their link.
+
+        `lengths` holds the number of messages now in each queue.
+        """
         known, self.arrivals = self.arrivals, {}
         for queue, length in lengths.items():
             # A connection that has just ended takes over the arrival times of its channel.
@@ -137,6 +151,7 @@ class Scheduler:
         match step.action:
             case "notice" | "connection timeout":
                 return sample(timing.notice, self.rng)
+            # A request to open or close a link has a deadline: `latest` ticks from now.
             case "relink" if self.table.tick and step.serves is not None:
                 remaining: float = state[step.serves][0].latest * self.table.tick
                 return min(sample(self.latency, self.rng), remaining)  # it may have been queued
@@ -144,6 +159,7 @@ class Scheduler:
                 return timing.retry
             case "period":
                 return timing.period
+            # Half of a heartbeat period.
             case "half":
                 return timing.period / 2
         if step.kind in (StepKind.ENVIRONMENT, StepKind.MAY):

@@ -171,6 +171,7 @@ class Router:
 
     def asks(self, to: str) -> tuple[Router, Sends]:
         """Flood a route request, or drop the buffered events after the last attempt."""
+        # `waiting` holds (destination, buffered events, attempts so far).
         tries = next(tries for other, _, tries in self.waiting if other == to) + 1
         rest = [item for item in self.waiting if item[0] != to]
         if tries > self.careful.asks:
@@ -229,8 +230,10 @@ class Router:
                 return router.told(lost, numbers)
 
     def told(self, lost: Iterable[tuple[str, int]], numbers: dict[str, int]) -> Answer[Router]:
-        """Update the `lost` routes with a route error's sequence numbers, and propagate the
-        error.
+        """Update the `lost` routes with a route error's sequence numbers, and propagate the error.
+
+        `lost` holds (destination, own sequence number) for the routes just invalidated. `numbers`
+        holds the error's number for each destination. The larger one is kept.
         """
         router = self
         unreachable = []
@@ -271,6 +274,7 @@ class Router:
             router = replace(router, number=max(router.number, m.known))
             return router.flush([(sender, Rrep(self.me, router.number, 0, m.origin))])
         route = router.route(m.target)
+        # `known` is the latest sequence number of the target that the requester has seen.
         if route and route.valid and route.number >= m.known:
             return router.flush([(sender, Rrep(m.target, route.number, route.hops, m.origin))])
         known = max(m.known, route.number if route else 0)
@@ -322,7 +326,10 @@ class Router:
         return any(route.valid and route.hop == other for _, route in self.routes)
 
     def restart(self) -> Router:
-        """Return the router after a crash, without any valid route."""
+        """Return the router after a crash, without any valid route.
+
+        With `careful.remembers`, it keeps its sequence numbers and the requests that it has seen.
+        """
         fresh = Router(self.me, self.near, self.careful, got=self.got)
         if not self.careful.remembers:
             return fresh

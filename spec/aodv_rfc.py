@@ -46,7 +46,10 @@ class RfcRouter(Router):
         return replace(self, direct=tuple(item for item in self.direct if item[0] != to))
 
     def with_previous_hop(self, sender: str) -> Router:
-        """Create or renew the one-hop route to the sender of a request or reply."""
+        """Create or renew the one-hop route to the sender of a request or reply.
+
+        Without a valid table entry no sequence number is known, so the route goes into `direct`.
+        """
         route = self.route(sender)
         if route is None or not route.valid:
             return self.with_direct(sender, used=self.is_direct(sender))
@@ -118,6 +121,7 @@ class RfcRouter(Router):
         return timers
 
     def timeout(self, name: str) -> Answer[Router]:
+        """Also end the rate limit's second, or expire a one-hop route that was not used."""
         if name == RATE_TIMER:
             return self.reset_rate_limit()
         if name.startswith(NEIGHBOUR_TIMER):

@@ -115,6 +115,10 @@ class Constraint:
     kinds: str = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
+        """Validate and normalize the operand. Raises FilterError.
+
+        `kinds` gets one letter per constant: "b" for a Boolean, "n" a number, "s" a string.
+        """
         path = (self.attribute, _KEYS[self.operator])
         if not NAME.fullmatch(self.attribute):
             raise FilterError(path, show(self.value), "not an attribute name", NAME_RULE)

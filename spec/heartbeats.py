@@ -68,7 +68,11 @@ class Member:
     since: int = field(default=0, metadata={"omit_if_empty": True})
 
     def takes(self, beat: Heartbeat | Senior, now: int, misses: int, readings: Readings) -> bool:
-        """Return whether to accept a heartbeat: it has a newer round or a better leader."""
+        """Return whether to accept a heartbeat: it has a newer round or a better leader.
+
+        `now` is the current round. With the option stale = refused, a heartbeat that is more than
+        `misses` rounds old is rejected. A leader, which has no `hop`, ignores its own heartbeats.
+        """
         if readings.stale == "refused" and now - beat.round > misses:
             return False
         if beat.leader == self.leader:
@@ -121,7 +125,11 @@ class Station:
         return {name: PERIOD if i.missed else 1.5 * PERIOD}
 
     def timeout(self, name: str) -> tuple[Station, Sends]:
-        """Start the next round, or count a missed one and become leader after too many."""
+        """Start the next round, or count a missed one and become leader after too many.
+
+        A leader, which has no `hop`, sends a heartbeat to the radio neighbours in `hears`. A
+        follower tolerates `misses` missed rounds, then closes its tree link and does the same.
+        """
         i = self.member
         now = self.now + 1
         closes = []
@@ -130,6 +138,7 @@ class Station:
             i = replace(i, missed=i.missed + 1)
             if i.missed <= self.misses:
                 return replace(self, member=i), ()
+            # Remember the lost leader, and how far `now` is ahead of its rounds.
             self = replace(self, gone=(i.leader, now - i.newest - i.missed))
             i = i.stands(now)
             i = replace(i, since=now if self.readings.priority == "oldest" else 0)
@@ -138,7 +147,11 @@ class Station:
         return after, [*closes, *((b, beat) for b in self.hears)]
 
     def receive(self, sender: str, beat: Heartbeat | Senior) -> Any:
-        """Accept or drop a heartbeat, or defer it until the current next hop is late."""
+        """Accept or drop a heartbeat, or defer it until the current next hop is late.
+
+        Accepting makes `sender` the next hop and forwards the heartbeat. Dropping returns None.
+        `gone` is the leader that last timed out, and how far `now` is ahead of its rounds.
+        """
         i = self.member
         # Each leader numbers its own rounds, so estimate the current round of this leader.
         if beat.leader == self.gone[0]:

@@ -155,7 +155,10 @@ class Party(Generic[State]):
         return bool(self.own.is_up(other))  # type: ignore[union-attr,arg-type]
 
     def framed(self, other: str) -> bool:
-        """Return whether the link to `other` is up and can carry numbered, acknowledged frames."""
+        """Return whether the link to `other` is up and can carry numbered, acknowledged frames.
+
+        With `at_once`, the links of clients are instantaneous and have no frames.
+        """
         config = self.family
         clients = (*config.subscribers, *config.publishers) if config.at_once else ()
         return self.linked(other) and other not in clients and self.own.me not in clients
@@ -193,7 +196,11 @@ class Party(Generic[State]):
         return node, outgoing
 
     def receive(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """Process acknowledgements and frames, and pass protocol messages to `handle`."""
+        """Process acknowledgements and frames, and pass protocol messages to `handle`.
+
+        An `Earlier` message comes from a link that has since closed, and is discarded. A frame is
+        always acknowledged, but delivered only if it is the next in sequence.
+        """
         if isinstance(message, Earlier):
             return self, ()
         if isinstance(message, Ack):
@@ -245,7 +252,11 @@ class BrokerNode(Party[Broker]):
         return self.with_own(self.own.with_line(other, line))  # type: ignore[attr-defined]
 
     def answer(self, own: Broker, sends: Sends = ()) -> tuple[Self, Sends]:
-        """Return (node, sends) for the new state `own`, holding sends to departed subscribers."""
+        """Return (node, sends) for the new state `own`, holding sends to departed subscribers.
+
+        `own.unreached` lists the subscribers that have left without the broker noticing. Messages
+        to them are stored there, as if in flight.
+        """
         for departed in [s for s, _ in own.unreached]:
             lost = [send for send in sends if not isinstance(send, Note) and send[0] == departed]
             own = own.left_by(departed, *(message for _, message in lost))
@@ -276,6 +287,9 @@ class BrokerNode(Party[Broker]):
         """Return ghost updates that record which subscribers must receive a published event.
 
         They are those with a matching routing entry at this broker right now.
+
+        If routing entries name no subscriber, all get a note with the matching filters, and each
+        decides whether it has one of them.
         """
         assert isinstance(message, Pub)
         i = self.own
@@ -288,6 +302,10 @@ class BrokerNode(Party[Broker]):
         return [Note(s, Owed(e)) for s in subscribers if any(f in matching for f in i.filters(s))]
 
     def link_up(self, other: str) -> Self:
+        """Add `other` as a subscriber, publisher or neighbouring broker, according to its name.
+
+        If replay is by timestamp, the broker notes that the subscriber has yet to state its own.
+        """
         i = self.own
         clients = self.family
         if other in clients.subscribers:
@@ -308,6 +326,8 @@ class BrokerNode(Party[Broker]):
 
     def link_down(self, other: str) -> tuple[Self, Sends]:
         """Remove the link, and resend its undelivered messages so that `returned` receives them."""
+        # The strongest enabled layer knows what is undelivered: the events that subscribers have
+        # not acknowledged, the unacknowledged frames, or what was sent after a client had left.
         in_flight: Iterable[Message] = ()
         if self.family.in_custody:
             in_flight = custody.pending_messages(self.own, other)  # type: ignore[arg-type]
@@ -418,7 +438,11 @@ class SubscriberNode(Client[Subscriber]):
         return self.hung_up(self.family.acts.clients.detach(self.own))
 
     def noted(self, word: object) -> Self:
-        """Record that an event is due or has arrived. A reliability layer discards duplicates."""
+        """Record that an event is due or has arrived. A reliability layer discards duplicates.
+
+        `word` is the record. An `Owed` event counts only if a current filter matches it; `via`, if
+        given, restricts which filters count.
+        """
         s = self.own
         match word:
             case Received(e) if isinstance(s, LayeredSubscriber):

@@ -18,12 +18,16 @@ class Backlog:
 
     def __init__(self) -> None:
         self.events = deque[EventId]()
-        self.size = self.dropped = 0
+        self.size = self.dropped = 0  # bytes queued; events lost since the last report
 
     def __bool__(self) -> bool:
         return bool(self.events or self.dropped)
 
     def append(self, event: EventId) -> None:
+        """Add an event, and drop the oldest while the queue exceeds its limits.
+
+        Dropping a loss report adds its count, the payload, to `dropped`.
+        """
         self.events.append(event)
         self.size += len(event)
         while len(self.events) > MAX_QUEUED_EVENTS or self.size > MAX_QUEUED_BYTES:

@@ -73,17 +73,17 @@ class Client:
         if name in self._peers.addresses:
             raise UsageError(f"{name} is the name of a broker; choose another for the client")
         self._id = secrets.token_hex(8)
-        self._numbers = count()
+        self._numbers = count()  # with `_id`, makes event IDs and probe tokens unique
         self.name = name or f"client-{self._id}"
         self.broker = broker
         self.timeout = timeout
         self._is_durable = name is not None
         self._is_closed = False
-        self._error = ""
+        self._error = ""  # why the broker refused this client
         self._session = ClientSession(self.name, self._is_durable)
-        self._dialler: asyncio.Task[None] | None = None
-        self._attempt: AcknowledgedLink | None = None
-        self._dial_failure = ""
+        self._dialler: asyncio.Task[None] | None = None  # keeps redialling; None while offline
+        self._attempt: AcknowledgedLink | None = None  # the latest link, even before its greeting
+        self._dial_failure = ""  # why the latest socket could not be opened
         self._closing = asyncio.Lock()
 
     async def publish(self, attributes: Mapping[str, Any], payload: Any = None) -> None:
@@ -194,6 +194,7 @@ class Client:
         return self
 
     async def __aexit__(self, error_type: type | None, *_: object) -> None:
+        """Close. After an exception, wait only briefly unless the broker is connected."""
         if error_type is None:
             await self.close()
             return
@@ -271,7 +272,11 @@ class Client:
                 await asyncio.sleep(PROBE_SECONDS)
 
     async def _probe(self) -> int:
-        """Return the number of reachable brokers if all have the current filters, else 0."""
+        """Return the number of reachable brokers if all have the current filters, else 0.
+
+        A probe floods the tree, and its echo lists each broker's version of this client's filters.
+        `state.sent` is the client's own sequence number, which grows when it changes them.
+        """
         session = self._session
         token = self._next_id()
         await self._until(lambda: session.link or not self._dialler)

@@ -56,11 +56,11 @@ class AcknowledgedLink:
         self.error = ""  # why either end refused the other
         self.dial_failure = ""  # why the socket could not be opened
         self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
-        self.line = frames.FRESH
+        self.line = frames.FRESH  # frame numbers, and the batches that await acknowledgement
         self.unsent = deque[Any]()
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
         self.requeued = Backlog()  # events that the client has handed back unread
-        self.next_slice: asyncio.Handle | None = None
+        self.next_slice: asyncio.Handle | None = None  # the scheduled `handle_messages`
         self.last_ack = 1  # an acknowledgement names the next frame that is expected
         self.missed_heartbeats = 0
         self.is_flush_scheduled = False
@@ -133,6 +133,7 @@ class AcknowledgedLink:
         return [message for batch in batches for message in batch]
 
     def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
+        """Parse received lines and pass their messages on. A peer's error closes the link."""
         for line in lines:
             if line.startswith(ERROR_PREFIX):
                 self.error = self.error or error_text(line)
@@ -158,6 +159,7 @@ class AcknowledgedLink:
 
     def on_record(self, record: Any) -> None:
         """Handle one parsed line: the greeting first, then frames and acknowledgements."""
+        # `allowed`, the message types that the peer may send, is empty until it has greeted.
         match record:
             case {"format": version, "hello": peer} if not self.allowed and version == FORMAT:
                 self.peer = codec.name(peer)
@@ -167,6 +169,8 @@ class AcknowledgedLink:
             case {"frame": int(number), "messages": list(batch)}:
                 self.on_frame(number, batch)
             case {"ack": int(number)}:
+                # `number` is the next frame that the peer expects, and `first` the oldest that it
+                # had not acknowledged.
                 if number > self.line.first + len(self.line.unacknowledged):
                     raise ValueError("the acknowledged frame was never sent")
                 if number > self.line.first:

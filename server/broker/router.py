@@ -25,13 +25,14 @@ class BrokerRouter:
     def __init__(
         self, name: str, send: Callable[[str, Any], None], warn: Callable[[str], None]
     ) -> None:
+        """Start a broker without links. `send(peer, message)` transmits its output."""
         state = ArrowBroker.fresh(
             BrokerId(name), neighbours=(), subscribers=(), publishers=(), parent=None
         )
         self.node = BrokerNode(state, FAMILY)
         self.send = send
         self.warn = warn
-        self.backlogs = defaultdict[str, Backlog](Backlog)
+        self.backlogs = defaultdict[str, Backlog](Backlog)  # undelivered events, by subscriber
 
     @property
     def state(self) -> ArrowBroker:
@@ -55,7 +56,11 @@ class BrokerRouter:
             self.apply(*self.node.returned(peer, message))
 
     def apply(self, node: BrokerNode, sends: Sends) -> None:
-        """Adopt a handler's result. A message with the placeholder is sent per backlog event."""
+        """Adopt a handler's new `node`, and transmit its `sends`.
+
+        The node's queue for a subscriber holds only the placeholder `BACKLOG`; the events are in
+        `backlogs`. A message with the placeholder is sent once for each of them.
+        """
         has_changed = node.own is not self.node.own
         self.node = node
         for to, message in sends:

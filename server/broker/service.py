@@ -101,6 +101,7 @@ class BrokerService:
                 previous.reject(NAME_TAKEN)
             previous.close()
         self.links[peer] = link
+        # Any peer that the peers file does not list is a client.
         if peer not in self.peers.addresses:
             link.allowed = codec.FROM_CLIENT
             version = self.router.state.number(SubscriberId(peer))
@@ -110,7 +111,7 @@ class BrokerService:
         link.allowed = codec.BETWEEN_BROKERS
         link.wire.max_line_bytes = MAX_LINE_BYTES
         self.warn(f"the link to {peer} is up")
-        if link.dialled:
+        if link.dialled:  # a broker dials only its parent
             self.router.join(peer)
         else:
             link.greet(hello=self.name)
@@ -161,7 +162,11 @@ class BrokerService:
             raise ValueError("sequence numbers start at 1, got 0")
 
     def validate_broker_message(self, link: AcknowledgedLink, message: Any) -> None:
-        """Reject a broker's message that the protocol's handlers do not expect."""
+        """Reject a broker's message that the protocol's handlers do not expect.
+
+        A child opens its link with one `BmigOnce`, which lists its subscribers. `greeted` gives the
+        neighbours that are past this handshake.
+        """
         is_first = link.peer not in greeted(self.router.state)
         if isinstance(message, BmigOnce) != is_first:
             raise ValueError("expected BmigOnce as a child's first message, and only then")
@@ -170,7 +175,11 @@ class BrokerService:
                 raise ValueError(f"expected a subscriber, got the broker {subscriber}")
 
     def on_request(self, link: AcknowledgedLink, message: Any) -> None:
-        """Handle a client's SUB, UNS or MIG."""
+        """Handle a client's SUB, UNS or MIG.
+
+        They subscribe, unsubscribe and migrate. `message.t` is the client's sequence number, and
+        `state.number` the latest that this broker knows.
+        """
         state = self.router.state
         if message.t <= state.number(message.subscriber):
             link.close()  # a leftover: the client has changed its filters at another broker since
@@ -181,7 +190,10 @@ class BrokerService:
         self.router.receive(link.peer, message)
 
     def on_control(self, link: AcknowledgedLink, message: Any) -> None:
-        """Handle a broker's message, and disconnect the clients that have attached elsewhere."""
+        """Handle a broker's message, and disconnect the clients that have attached elsewhere.
+
+        A `Turn` lists subscribers that are now reached through its sender.
+        """
         before = self.router.state
         self.router.receive(link.peer, message)
         if not isinstance(message, Turn):

@@ -43,10 +43,10 @@ class ClientSession:
         self.link: AcknowledgedLink | None = None  # once greeted
         self.broker_count = 0
         self.inbox = Backlog()
-        self.outbox = deque[Pub]()
+        self.outbox = deque[Pub]()  # what was published while offline, or not acknowledged
         self.is_discarding = False  # while it attaches without replay
         self.is_leaving = False  # if so, new events stay unacknowledged, for the broker to keep
-        self.seen = set[str]()
+        self.seen = set[str]()  # the IDs of recent events; `seen_order` has the oldest first
         self.seen_order = deque[str]()
         self.echoes: dict[str, tuple[int, ...]] = {}  # by token; empty while awaited
         self.changed = asyncio.Event()
@@ -72,6 +72,7 @@ class ClientSession:
 
     def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
         """Attach to the broker that has greeted, and send what was queued while offline."""
+        # Continue from the highest sequence number that this client or the broker knows.
         sent = max(self.state.sent, codec.integer(hello.get("version")))
         self.broker_count = codec.integer(hello.get("brokers"))
         self.link = link
@@ -83,6 +84,7 @@ class ClientSession:
             link.send(self.outbox.popleft())
 
     def on_message(self, link: AcknowledgedLink, message: Any) -> None:
+        """Handle an event, the broker's list of this client's filters, or a probe's echo."""
         if isinstance(message, Pub):
             self.on_event(message.event)
         elif isinstance(message, Filters):

@@ -36,7 +36,11 @@ class Transmission:
 
 
 def bit_error_rate(sinr: float, world: RadioParameters) -> float:
-    """Return the probability of a bit error at a linear SINR."""
+    """Return the probability of a bit error at a linear SINR.
+
+    SINR is the ratio of signal to interference plus noise. Multiplying it by the noise bandwidth
+    (`width`) over the bit rate (`bits`) gives the energy per bit over the noise density.
+    """
     return 0.5 * erfc(sqrt(sinr * world.width / world.bits))
 
 
@@ -52,6 +56,12 @@ class RadioChannel:
         on_received: Callable[[int, RadioFrame], None],
         on_transmitted: Callable[[RadioFrame], None],
     ) -> None:
+        """Create an idle channel for the given number of nodes.
+
+        `schedule(seconds, callback, *arguments)` runs a call later in simulated time. `on_received`
+        gets a receiver and its frame. `on_transmitted` gets each frame that has left its sender.
+        The owner keeps `power` and `now` up to date.
+        """
         self.world = world
         self.rng = rng
         self.schedule = schedule
@@ -61,7 +71,7 @@ class RadioChannel:
         self.noise = 10 ** (world.noise / 10)  # from dBm to mW
         self.sensitivity = 10 ** (world.hears / 10)
         self.queues: list[deque[RadioFrame]] = [deque() for _ in range(nodes)]
-        self.attempts = [0] * nodes
+        self.attempts = [0] * nodes  # consecutive times that a node found the channel busy
         self.busy = [False] * nodes  # contending or transmitting
         self.is_transmitting = [False] * nodes
         self.transmissions: list[Transmission] = []
@@ -131,7 +141,11 @@ class RadioChannel:
                 self.on_received(receiver, transmission.frame)
 
     def accumulate_errors(self) -> None:
-        """Update the reception probabilities. Call it before the set of transmissions changes."""
+        """Update the reception probabilities. Call it before the set of transmissions changes.
+
+        Each is multiplied by the probability that all bits since the last update arrived intact. A
+        reception that has become all but impossible is dropped.
+        """
         bits = (self.now - self.updated_at) * self.world.bits
         self.updated_at = self.now
         if not bits:

@@ -67,6 +67,12 @@ class Experiment:
         algorithms: Mapping[str, ModuleType] | None = None,
         careful: Careful = CAREFUL,
     ) -> None:
+        """Create the nodes, and schedule their movement, heartbeats and publications.
+
+        `protocol` is "aodv", with the options `careful`, or a publish/subscribe protocol. For the
+        latter, `readings` resolves the papers' ambiguities, and `algorithms` may replace its
+        modules. `world` holds the radio's parameters. A mote is a node with its link layer.
+        """
         self.configuration = configuration
         self.world = world
         self.now = 0.0
@@ -121,8 +127,9 @@ class Experiment:
             on_received=self.on_received,
             on_transmitted=self.on_transmitted,
         )
-        self.join_threshold = 10 ** (world.joins / 10)
+        self.join_threshold = 10 ** (world.joins / 10)  # from dBm to mW
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
+        # By subscriber and event: the hops and the delay of the first delivery.
         self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
         self.published_at: dict[str, float] = {}
         self.looping_events = set[str]()

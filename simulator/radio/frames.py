@@ -57,11 +57,16 @@ def after_hop(message: Any) -> Any:
 
 
 def frame_size(payload: Any, world: RadioParameters) -> int:
-    """Return the size in bytes of the frame that carries `payload`."""
+    """Return the size in bytes of the frame that carries `payload`.
+
+    `world.field` is the size of one scalar, `world.payload` that of an event, and `world.overhead`
+    that of the lower layers' headers. An event is charged one field per recipient that it names.
+    """
     if not isinstance(payload, Data):
         return count_fields(payload) * world.field + world.overhead
     message = payload.message
     if not isinstance(message, EVENT_CARRIERS):
+        # The two extra fields are the sequence number and link epoch of `Data`.
         return (count_fields(message) + 2) * world.field + world.overhead
     names = message.targets if isinstance(message, PubFor) else getattr(message, "matched", ())
     return world.payload + len(names) * world.field + world.overhead

@@ -45,6 +45,9 @@ def failure_scenario(
     """Return a scenario with the publication and the given numbers of moves around it.
 
     Returns None if the publisher had no broker or the next hops formed a cycle.
+
+    `history` lists, in time order, each node's choices of a next hop. The scenario keeps those of
+    `brokers` and the subscriber: up to `before` ahead of the publication, and `after` behind it.
     """
     relevant = {*brokers, failure.subscriber}
     moves = [entry for entry in history if entry.node in relevant]
@@ -95,7 +98,11 @@ def as_moves(
     home: str | None,
     failure: DeliveryFailure,
 ) -> Iterator[ScenarioMove]:
-    """Yield the scenario moves for `timeline`, in which None marks the publication."""
+    """Yield the scenario moves for `timeline`, in which None marks the publication.
+
+    `hops` holds each broker's next hop at the start, None at a leader, and is updated in place.
+    `home` is the subscriber's broker at the start. `sequenced` fills in the moves' IDs.
+    """
     for entry in timeline:
         if entry is None:
             yield ScenarioMove("", "publish", event="e1")

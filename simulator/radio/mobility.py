@@ -50,11 +50,16 @@ class RandomWaypoint:
         return matrix
 
     def cell_gains(self) -> NDArray[np.float64]:
-        """Return the received power in mW for each pair of cells, with random shadowing."""
+        """Return the received power in mW for each pair of cells, with random shadowing.
+
+        The path loss in dB grows with the logarithm of the distance, from `near` at one metre.
+        Gaussian shadowing adds a part that both directions share (`shadow`), and a part in which
+        they differ (`skew`). There is no loss within a cell.
+        """
         world = self.world
         x, y = np.divmod(np.arange(self.cells_per_side**2), self.cells_per_side)
         distance = world.cell * np.hypot(x[:, None] - x, y[:, None] - y)
-        np.fill_diagonal(distance, 1.0)
+        np.fill_diagonal(distance, 1.0)  # avoids log(0)
         loss = world.near + 10 * world.exponent * np.log10(distance)
         if world.shadow:
             rng = np.random.default_rng(self.rng.getrandbits(64))

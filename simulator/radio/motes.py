@@ -66,14 +66,15 @@ class Mote:
         self.node = node
         self.env = env
         self.unacknowledged: dict[str, deque[Data]] = {}  # by receiver
-        self.attempts: dict[str, int] = {}
+        self.attempts: dict[str, int] = {}  # by receiver: transmissions of its first queued message
         self.sequence = count(1)
-        self.last_received = dict[str, int]()
+        self.last_received = dict[str, int]()  # by sender: the latest sequence number
         self.link_epochs: dict[str, float] = {}  # when its links were opened
         self.migrations = 0
         self.wants_acks = True
         self.joined_at = 0.0  # when it joined its next hop or, as a client, its broker
         self.last_heard = 0.0  # the latest beacon of that node
+        # seconds without a beacon before it leaves its next hop
         self.silence_timeout = env.world.misses * env.world.period
 
     # ---- Messages --------------------------------------------------------------------------------
@@ -152,6 +153,7 @@ class Mote:
             self.handle("returned", to, data.message)
 
     def on_frame(self, sender: str, payload: Any) -> None:
+        """Dispatch a received frame. A beacon from an unlinked node needs a strong signal."""
         if isinstance(payload, Beacon):
             if self.node.linked(sender) or self.env.is_in_range(self.name, sender):
                 self.on_beacon(sender, payload)
@@ -182,7 +184,11 @@ class Mote:
         self.handle("receive", sender, message)
 
     def is_dropped_by(self, other: str, payload: Beacon) -> bool:
-        """Return whether a linked neighbour's beacon no longer lists this node."""
+        """Return whether a linked neighbour's beacon no longer lists this node.
+
+        A beacon proves nothing while messages to `other` are unacknowledged, or within half a
+        second of joining: the neighbour may not know of the link yet.
+        """
         is_known = self.name in payload.neighbours or self.unacknowledged.get(other)
         return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
 
@@ -235,7 +241,11 @@ class BrokerMote(Mote):
             self.apply_overlay(self.station.timeout(name))
 
     def apply_overlay(self, result: Any) -> None:
-        """Apply an overlay handler's result: change the broker's links and broadcast heartbeats."""
+        """Apply an overlay handler's result: change the broker's links and broadcast heartbeats.
+
+        The overlay elects a leader and gives each broker a next hop towards it, which is None at
+        the leader. `result` is its new state, perhaps with sends.
+        """
         before = self.station.member
         ((station, sends),) = parse_outcomes(result, self.station, "overlay")
         hop = station.member.hop
@@ -249,6 +259,7 @@ class BrokerMote(Mote):
                 self.migrations += 1
                 self.joined_at = self.last_heard = self.link_epochs[send.other] = self.env.now
                 self.env.record_attachment(self.name, send.other)
+                # The broker migrates from its previous next hop, which a leader keeps in `last`.
                 self.handle("opened", send.other, before.hop or before.last)
             elif isinstance(send, tuple) and send[0] == BROADCAST:
                 is_relayed = send[1].leader != self.name
@@ -278,7 +289,10 @@ class BrokerMote(Mote):
             self.apply_overlay(result)
 
     def on_deferred_beacon(self, sender: str, payload: Beacon) -> None:
-        """Accept a deferred beacon if the next hop has not relayed its round by now."""
+        """Accept a deferred beacon if the next hop has not relayed its round by now.
+
+        Counting one missed round makes the overlay stop waiting for its next hop.
+        """
         if self.station.member.newest < payload.beat.round:
             self.station = replace(self.station, member=replace(self.station.member, missed=1))
             self.on_beacon(sender, payload)
@@ -323,6 +337,7 @@ class ClientMote(Mote):
             self.joined_at = self.last_heard = self.link_epochs[sender] = self.env.now
             self.env.record_attachment(self.name, sender)
             declines_replay = self.node.family.rules.readings.replay == "unwanted"
+            # ANEW, in place of the previous broker, declines the events missed meanwhile.
             self.handle("opened", sender, ANEW if declines_replay else previous)
             buffered, self.buffered = self.buffered, []
             for event in buffered:

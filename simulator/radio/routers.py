@@ -18,6 +18,7 @@ class RouterMote(Mote):
     def __init__(
         self, name: str, env: MoteEnvironment, careful: Careful, recipients: tuple[str, ...]
     ) -> None:
+        """`careful` holds the AODV options; `recipients` are where published events go."""
         super().__init__(name, RfcRouter(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
         self.recipients = recipients
         self.timers = dict[str, int]()  # the generation of each running timer
@@ -47,6 +48,7 @@ class RouterMote(Mote):
             self.handle("timeout", name)
 
     def dispatch(self, send: Any) -> None:
+        """Transmit a (receiver, message) pair. Only a unicast is acknowledged."""
         if send[0] == BROADCAST:
             self.env.send(self.name, None, send[1])
         else:

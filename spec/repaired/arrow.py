@@ -61,6 +61,8 @@ def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
 
     The receiver is assumed to know subscriber s. `from_joiner`: the sender opened the link.
     """
+    # SUB or UNS with base version 0, and BSUB with its flag set, claim that s is reached through
+    # the sender. Only the joiner's claims count: the joiner ignores those of the other end.
     match m:
         case Turn(turned) if any(listed == s for listed, _ in turned):
             return "a TURN"

@@ -75,7 +75,10 @@ class ArrowBroker(Broker):
         return hops[k][1] if k < len(hops) and hops[k][0] == s else None
 
     def with_direction(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
-        """Make z the next hop for subscriber s. If z is s, it attached with sequence number t."""
+        """Make z the next hop for subscriber s. If z is s, it attached with sequence number t.
+
+        `came` stores that number, except for the default of 1.
+        """
         directions = tuple(sorted((*(item for item in self.directions if item[0] != s), (s, z))))
         arrivals = tuple(item for item in self.came if item[0] != s)
         if z == s and t > 1:

@@ -152,7 +152,11 @@ def encode_block(
     shared_counts: Sequence[int],
     value_ids: ValueIdMap,
 ) -> Block:
-    """Pack state vectors of local value IDs into a block that any process can decode."""
+    """Pack state vectors of local value IDs into a block that any process can decode.
+
+    `fingerprints`, `labels` and `flags` are stored as given. The first `shared_counts[slot]` values
+    of a slot are known to every process; any other value is serialized into the block.
+    """
     is_used = np.zeros(len(value_ids.tables.values), np.uint8)
     kernels.mark_used_values(rows, is_used)
     block_ids, counts, extra_values = value_ids.encoding_table(shared_counts, is_used)

@@ -73,7 +73,11 @@ class ValueCodec:
             raise CorruptDataError(f"cannot deserialize a state value: {error}") from None
 
     def term(self, value: Any) -> Term:
-        """Return the term of a value, which depends neither on sharing nor on the hash seed."""
+        """Return a value as nested tuples of atoms, whatever its sharing and the hash seed.
+
+        Each tuple begins with a tag for the kind of value. Classes, functions and other objects
+        that are compared by address are referred to by name.
+        """
         kind: type = type(value)
         if kind in ATOMS:
             return value
@@ -93,7 +97,11 @@ class ValueCodec:
         return self.record(value)
 
     def record(self, value: object) -> Record:
-        """Return the term that copies an object: its built-in content and its attributes."""
+        """Return the term that copies an object: its built-in content and its attributes.
+
+        It is (container style, class name, terms of the content, attribute names, their terms). The
+        name of an attribute in `__slots__` begins with a dot.
+        """
         kind: type = type(value)
         layout = class_layout(kind)
         adapter = layout.adapter
@@ -128,6 +136,10 @@ class ValueThawer(Thawer):
         super().__init__((term,), codec.symbols, sets={})
 
     def values(self, terms: Iterable[Term]) -> list[Any]:
+        """Rebuild the value of each term. A term that is not a tuple is its own value.
+
+        A node or mutable message is encoded as (DIGESTED, digest, content).
+        """
         values = []  # a comprehension's stack frame would lower the limit on nesting
         for term in terms:
             if type(term) is not tuple:
@@ -151,7 +163,12 @@ class ValueThawer(Thawer):
 
 
 def is_plain_data(layout: ClassLayout) -> bool:
-    """Return whether instances of a class can be created without side effects."""
+    """Return whether instances of a class can be created without side effects.
+
+    That is assumed for dataclasses, classes from outside the standard library, built-in containers
+    and scalars, and the value types of `VALUE_MODULES`. `layout.base` is the built-in class that
+    holds the content, or `object` if there is none.
+    """
     if layout.base is object:
         kind = layout.kind
         return is_dataclass(kind) or not is_standard(kind) or package(kind) in VALUE_MODULES
@@ -166,4 +183,5 @@ class PortableFingerprints(Fingerprints):
         self.codec = codec
 
     def assign(self, slot_name: str, value: Value) -> tuple[int, int]:
+        """Return the two 64-bit hash keys of `value` in the named slot."""
         return keys(slot_name, self.codec.serialize(value))

@@ -84,7 +84,11 @@ def check_cycles(search: DistributedSearch) -> Cycles:
 
 
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
-    """Return the step effects that others can undo, since only those can lie on a cycle."""
+    """Return the step effects that others can undo, since only those can lie on a cycle.
+
+    An effect lists (slot, old value, new value) for each slot that it changes. Each such triple is
+    an edge in a graph of values, and is owned by its effect.
+    """
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
     change_index = []
     before = []
@@ -110,6 +114,9 @@ def states_on_cycles(
     """Return the sorted fingerprints, depths and labels of the states on cycles.
 
     `files` are the edge lists written by the scan. Raises StoreError.
+
+    An edge holds the fingerprints of both ends, and the depth and label (encoded path) of its
+    source. `edge_count` is the number of edges in all files.
     """
     columns = ("source", "target", "label", "depth")
     no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
@@ -146,6 +153,9 @@ def load_state_vectors(
     """Read the given states, sorted by depth and label, from the frontier files.
 
     Raises CorruptDataError, StoreError.
+
+    The three arrays are parallel. A fingerprint gives the state's partition, and its label (encoded
+    path) finds it in that partition's file, which is sorted by label.
     """
     partitions = partition_of(fingerprints, search.partitions)
     rows = np.empty((len(fingerprints), len(search.model.layout.slots)), np.uint32)
@@ -166,10 +176,13 @@ def load_state_vectors(
 
 
 def protocol_edges(search: CompiledSearch, rows: StateVectors, fingerprints: U64) -> ProtocolEdges:
-    """Return the protocol (not environment) transitions between the states `rows`, by index."""
+    """Return the protocol (not environment) transitions between the states `rows`, by index.
+
+    `fingerprints` are those of `rows`. Transitions to any other state are left out.
+    """
     is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     order = np.argsort(fingerprints)
-    busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)
+    busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)  # slots that are not idle
     states = Chunk(rows, fingerprints.reshape(-1, 1), busy, first=0)
     edges = []
     for lo in range(0, len(rows), BLOCK_STATES):

@@ -163,7 +163,11 @@ def run_search(
 
 
 def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:
-    """Check liveness on the whole graph, or on the part that a network's search expanded."""
+    """Check liveness on the whole graph, or on the part that a network's search expanded.
+
+    `is_exhausted` says that every reachable state was expanded. A scenario, which declares its
+    quiescent states, is checked only then. Returns Unknown if the driver lacks the memory.
+    """
     from .cycles import check_cycles
     from .liveness import check_on_driver, required_bytes
 
@@ -187,7 +191,9 @@ def make_exploration(
 ) -> Exploration:
     """Return the counts and verdicts of a finished or stopped search.
 
-    `outcome` is that of `check_liveness`.
+    `outcome` holds the cycles that the liveness check found, or why it could not run. `complete`:
+    every state was explored. `interrupted`: by Ctrl-C. `stopped` is the text of the storage or
+    Spark error that ended the search, if any.
     """
     model = search.model
     cycles = no_cycles() if isinstance(outcome, Unknown) else outcome

@@ -47,20 +47,26 @@ AFTER_EXPANSION = 1 << 32
 
 
 class Expander:
-    """Expands blocks of states with this process's memoization tables."""
+    """Expands blocks of states with this process's memoization tables.
+
+    A state's *label* encodes the path to it: `parent label * number of steps + step index`. A
+    *change* is the effect of a step: (slot, key of the old value, key of the new value) per slot.
+    """
 
     def __init__(self, replica: Replica) -> None:
+        """Load the kernels and create empty tables for `replica`, this process's model."""
         load()
         model = replica.model
         self.replica = replica
         self.model = model
         self.search = CompiledSearch(checked_on_discovery(model))
         self.tables = self.search.tables
+        # A user's network may hold classes of the same name, which only the codec tells apart.
         if not model.declares_quiescence:
             assert not self.tables.values
             self.tables.fingerprints = PortableFingerprints(replica.codec)
         self.value_ids = ValueIdMap(self.tables, replica.codec)
-        self.loaded_value_files = 0
+        self.loaded_value_files = 0  # how many of the driver's files of values have been read
         # The steps whose effects are recorded for `cycles`, which networks do not use.
         self.is_protocol_step = np.array(
             [model.declares_quiescence and step.kind is StepKind.PROTOCOL for step in model.steps],
@@ -73,7 +79,11 @@ class Expander:
     def start_task(
         self, known_changes: Iterable[int], violated: Sequence[int], estimated_states: int
     ) -> None:
-        """Reset the per-task state. Properties whose index is in `violated` are skipped."""
+        """Reset the per-task state. Properties whose index is in `violated` are skipped.
+
+        `known_changes` holds the IDs of the changes that the driver already has. `estimated_states`
+        is the size of the task's input, and sizes the cache `sent`.
+        """
         self.search.failed = None
         self.search.violations = {}
         self.search.active[:] = 1
@@ -84,8 +94,8 @@ class Expander:
         self.changes: dict[int, Change] = {}  # newly seen in this task, by change ID
         wanted_bits = (4 * estimated_states).bit_length()
         bits = max(SENT_CACHE_BITS[0], min(SENT_CACHE_BITS[-1], wanted_bits))
-        self.sent = np.zeros(1 << bits, np.uint64)
-        self.sent_shift = np.uint64(64 - bits)
+        self.sent = np.zeros(1 << bits, np.uint64)  # a lossy cache of the shuffled fingerprints
+        self.sent_shift = np.uint64(64 - bits)  # a fingerprint's top bits are its cache index
         self._known_changes = frozenset(known_changes)
         known_firings = [
             firing
@@ -95,7 +105,10 @@ class Expander:
         self._index_firings(np.array(known_firings, np.uint64))
 
     def _index_firings(self, firings: U64) -> None:
-        """Rebuild the hash set with which the kernel skips step effects already recorded."""
+        """Rebuild the hash set with which the kernel skips step effects already recorded.
+
+        `firings` are the hashes of those effects. The set starts at most one eighth full.
+        """
         capacity = 1 << max(16, (8 * len(firings)).bit_length())
         self._firing_set = np.zeros(capacity, np.uint64)
         self._firing_shift = np.uint64(64 - (capacity.bit_length() - 1))
@@ -117,12 +130,16 @@ class Expander:
         A label is an integer that encodes the path to a state. Returns the successors that may be
         new, (property, label, predicate) for the first violation of each property, and the label of
         the step that raised, if any.
+
+        `labels` are those of `batch`. `shared_counts` holds, per slot, how many values have a
+        cluster-wide ID.
         """
         search = self.search
         steps = len(self.model.steps)
         self.fired += search.expand(batch, np.ones(len(batch), np.uint8))
         failed = None
         if search.failed is not None:
+            # `search.failed` is (row in the batch, step index).
             failed = int(labels[search.failed[0]]) * steps + search.failed[1]
         if self.model.constraints:
             prune_candidates(search, batch)
@@ -136,11 +153,13 @@ class Expander:
         candidates.new[:n] = indices
         candidates.origin[:n] = origin
         new = build_new_states(search, batch, candidates, n).states
+        # `search.violations` maps a property to (row among the new states, predicate index).
         violations = [
             (prop, int(new_labels[search.violations[prop][0]]), search.violations[prop][1])
             for prop in search.violations
             if prop not in already_violated
         ]
+        # `busy` counts a state's slots that are not idle.
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
         if not self.model.declares_quiescence:
             flags[:] = 0
@@ -151,7 +170,11 @@ class Expander:
         return block, violations, failed
 
     def _check_quiescent_states(self, batch: Chunk, labels: U64) -> Iterator[tuple[int, int, int]]:
-        """Count the quiescent states of an expanded batch, and yield the new violations there."""
+        """Count the quiescent states of an expanded batch, and yield the new violations there.
+
+        Each is (property index, label, order among the state's checks). `labels` are those of
+        `batch`. If a step raised, only the rows before its own are checked.
+        """
         search = self.search
         checker = self.quiescence
         properties = self.model.properties
@@ -219,7 +242,12 @@ class Expander:
                 return kept[:kept_count], origin[:kept_count], label[:kept_count]
 
     def _record_changes(self, batch: Chunk, indices: U32, origin: U32) -> None:
-        """Record how these successors differ from their parents `origin`, for cycle detection."""
+        """Record how these successors differ from their parents `origin`, for cycle detection.
+
+        `indices` select successors in `search.candidates`, and `origin` rows of `batch`. A *firing*
+        is a hash of a step's memoized result and of the fingerprint bits that it flips. A successor
+        is built only for a firing that this process has not seen.
+        """
         candidates = self.search.candidates
         key = self.tables.key.array[:, 0]
         # This must equal `kernels.firing_hash`. It is odd because 0 marks an empty table entry.
@@ -242,7 +270,10 @@ class Expander:
         self._index_firings(np.concatenate([self._recorded_firings, firings]))
 
     def _candidate_rows(self, batch: Chunk, indices: U32, origin: U32) -> StateVectors:
-        """Build the state vectors of the selected candidates."""
+        """Build the state vectors of the successors `indices` of `search.candidates`.
+
+        `origin` holds the row of each one's parent in `batch`.
+        """
         n = len(indices)
         tables = self.tables.arrays()
         candidates = self.search.candidates
@@ -335,12 +366,20 @@ class Expander:
 
 
 def change_id(change: Change) -> int:
-    """Return a process-independent hash of a step's effect, distinct from that of its reverse."""
+    """Return a process-independent hash of a step's effect, distinct from that of its reverse.
+
+    `change` lists (slot, hash of the old value, hash of the new value). The two hashes have
+    different weights, so that swapping them changes the sum.
+    """
     return sum(3 * before + 5 * after for _, before, after in change) & ((1 << 64) - 1)
 
 
 def checked_on_discovery(model: Model) -> Model:
-    """Return the model with only the predicates that new states need. Properties keep indices."""
+    """Return the model with only the predicates that new states need. Properties keep indices.
+
+    A model that declares its quiescent states is returned as it is. In any other, a property that
+    cannot be decided on an unexpanded state becomes an invariant without predicates.
+    """
     if model.declares_quiescence:
         return model
     properties = tuple(

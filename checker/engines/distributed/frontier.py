@@ -58,7 +58,11 @@ Location = tuple[int, int, int]  # of a violation: depth, label, and order among
 
 
 class DistributedSearch:
-    """The driver's view of the search: counters and file references, but no states."""
+    """The driver's view of the search: counters and file references, but no states.
+
+    The search is a BFS with one Spark job per level. A state's *label* encodes the path to it:
+    `parent label * number of steps + step index`. Within a level, labels give the discovery order.
+    """
 
     def __init__(
         self,
@@ -71,6 +75,12 @@ class DistributedSearch:
         max_depth: int | None = None,
         first: bool = False,
     ) -> None:
+        """Prepare an empty search.
+
+        `replica` is the driver's copy of the model, and executors build theirs with
+        `model_factory`. `manifest` stores the checkpoint. With `durable`, every file is synced to
+        disk. With `first`, the search stops once a violation or witness decides the outcome.
+        """
         model = self.model = replica.model
         self.replica = replica
         self.model_factory = model_factory
@@ -89,7 +99,7 @@ class DistributedSearch:
         self.shared = SharedValues(len(model.layout.slots))
         self.partitions = cluster.partitions
         self.frontiers: list[list[FileRef | None]] = []  # by depth and partition
-        self.visited: list[list[FileRef]] = [[] for _ in range(self.partitions)]
+        self.visited: list[list[FileRef]] = [[] for _ in range(self.partitions)]  # fingerprints
         self.value_files: list[FileRef] = []
         self.change_files: list[FileRef] = []
         self.changes: dict[int, Change] = {}  # made by protocol steps, by change ID
@@ -97,8 +107,8 @@ class DistributedSearch:
         self.ranked_depths: list[int] = []  # the depths at which labels were replaced by ranks
         self.label_bound = 0  # upper bound on the labels of the last level
         self.initial: list[int] = []  # label -> index into model.initial_states
-        self.quiescent = self.sent_bytes = self.sent_states = 0
-        self.fired = np.zeros(len(model.steps), np.int64)
+        self.quiescent = self.sent_bytes = self.sent_states = 0  # totals; `sent` means shuffled
+        self.fired = np.zeros(len(model.steps), np.int64)  # transitions, by step
         # Property index -> (depth, label, predicate index) of its first violation.
         self.violations: dict[int, Location] = {}
         # Depth and label of the successor that a failed step would have produced, and its error.
@@ -154,7 +164,11 @@ class DistributedSearch:
         return self.stopping_point() is not None
 
     def stopping_point(self) -> Location | None:
-        """Return the violation or witness at which `first` ends the search, if there is one yet."""
+        """Return the violation or witness at which `first` ends the search, if there is one yet.
+
+        `first` asks to stop as soon as the outcome is decided. The result is (depth, label,
+        predicate index).
+        """
         traced = set()
         for prop in sorted(self.violations, key=self.violations.__getitem__):
             traced.add(self.model.properties[prop].name)
@@ -228,6 +242,8 @@ class DistributedSearch:
         """Merge the partitions' reports on a level into the search.
 
         Raises the error of a task, and StopSearch if a step failed.
+
+        Each result is a partition's report and the slot values that have no cluster-wide ID yet.
         """
         results = sorted(results, key=lambda result: int(result[0]["part"]))
         reports = [report for report, _ in results]
@@ -266,9 +282,12 @@ class DistributedSearch:
         violations: Iterable[tuple[int, Location]],
         failures: Sequence[tuple[int, str, str]],
     ) -> None:
-        """Keep the earliest violation of each property, unless it comes after a failed step.
+        """Add one level's violations to `self.violations`, keeping the earliest per property.
 
-        A failure is the label of the step, and the class name and text of its exception.
+        Each of `violations` is (property index, (depth, label, predicate index)). Each of
+        `failures` is a step that raised: (label of its would-be successor, exception class, text).
+        A sequential search would stop at the first such step, so violations from its label on are
+        dropped.
         """
         for prop, location in sorted(violations):
             _, label, _ = location
@@ -456,7 +475,11 @@ def admitted_indices(model: Model) -> list[int]:
 
 
 def initial_violations(model: Model, states: Sequence[State]) -> Iterator[tuple[int, Location]]:
-    """Yield the index of each property that one of `states` violates, and the first location."""
+    """Yield (property index, location) for each property that one of `states` violates.
+
+    The location is (depth 0, position of the first violating state, property index). Its last item
+    only orders the violations of one state. A predicate that holds returns None.
+    """
     kinds = [kinds_checked_on_discovery(model, state) for state in states]
     for index, prop in enumerate(model.properties):
         for label, state in enumerate(states):
@@ -467,7 +490,11 @@ def initial_violations(model: Model, states: Sequence[State]) -> Iterator[tuple[
 
 
 def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]:
-    """Return the kinds of property that apply to `state` before it has been expanded."""
+    """Return the kinds of property that apply to `state` before it has been expanded.
+
+    Unless the model declares which states are quiescent, only expanding a state reveals that. RUN
+    properties apply to quiescent states whose budget of moves and faults is spent.
+    """
     if not model.declares_quiescence:
         return [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
     kinds = [PropertyKind.EVERY_STATE]
@@ -479,10 +506,14 @@ def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]
 
 
 def initial_block(expander: Expander, states: Sequence[State], shared_counts: list[int]) -> Block:
-    """Pack the states, labelled by their position."""
+    """Pack the initial states into a block, each labelled with its position in `states`.
+
+    `shared_counts` holds, per slot, how many values have a cluster-wide ID.
+    """
     tables = expander.tables
     ids = [tables.row(state) for state in states]
     rows = np.array(ids, expander.search.row_type()).reshape(len(states), len(shared_counts))
+    # A state's fingerprint is the XOR of the 64-bit keys of its values.
     fingerprints = np.bitwise_xor.reduce(tables.key.array[rows, 0], axis=1)
     labels = np.arange(len(rows), dtype=np.uint64)
     flags = np.empty(0, np.uint8)

@@ -59,6 +59,7 @@ class SparkCluster:
 
     def _find_shuffle_keys(self) -> tuple[int, ...]:
         """Return, for each partition, an integer that Spark's hash partitioner routes to it."""
+        # Try so many integers that each partition is all but certain to get one.
         keys = self.session.range(32 * self.partitions + 64)
         rows = keys.selectExpr("id", f"pmod(hash(cast(id as int)), {self.partitions}) as part")
         by_partition = {row["part"]: row["id"] for row in rows.collect()}

@@ -36,6 +36,7 @@ def required_bytes(search: DistributedSearch) -> int:
 
 def check_on_driver(search: DistributedSearch) -> LivenessResult:
     """Check liveness on the expanded levels. Raises MemoryError if they do not fit."""
+    # `levels` holds the number of states per depth. The last level has not been expanded.
     ends = [*accumulate(search.levels[:-1])]  # by depth: the index after its last state
     if not has_liveness(search.model) or not ends:
         return LivenessResult()

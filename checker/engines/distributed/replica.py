@@ -34,6 +34,11 @@ class Replica:
     """A model with the builder that made it, if there is one."""
 
     def __init__(self, model: Model, builder: ModelBuilder | None = None) -> None:
+        """Choose the codec with which the model's values travel between processes.
+
+        `compiler` and `network` are None unless the model is a user's network. `lowering` is set
+        only if it has mutable class nodes, whose snapshots need a codec of their own.
+        """
         self.model = model
         self.system = system = None if builder is None else builder.system
         self.observations = Observations(model, builder)
@@ -120,6 +125,9 @@ def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], li
     """Load a network with the driver's links and `declaration_order`.
 
     Its own order differs if it was built by iterating over a set under another hash seed.
+
+    `order` holds, for each keyword of `Network`, the keys of its items in the driver's order. A
+    collection is reordered only if it has the same items.
     """
     system = load()
     assert isinstance(system, NetworkSystem)

@@ -25,6 +25,11 @@ class SnapshotCodec(ValueCodec):
     """Also serializes snapshots and packets. The receiver verifies their digests."""
 
     def __init__(self, lowering: Lowering, modules: Collection[str]) -> None:
+        """Prepare to send the values of one network of class nodes.
+
+        `lowering` holds the tables that turn its objects into snapshots. `modules` may be imported
+        to find a class.
+        """
         super().__init__(lowering.nodes.network, modules)
         self.nodes = lowering.nodes
         self.merger = lowering.merger
@@ -43,6 +48,10 @@ class SnapshotCodec(ValueCodec):
         return state.form, self.term((value.name, state.timers))
 
     def rebuild_digested(self, digest: str, content: Term) -> Digested:
+        """Rebuild a message or node. Raises ValueError unless it has the given `digest`.
+
+        `content` is (frozen form,) for a message, and (frozen form, name and timers) for a node.
+        """
         value: Digested | None
         if len(content) == 1:
             value = FrozenPacket(content[0], self.references)
@@ -53,7 +62,11 @@ class SnapshotCodec(ValueCodec):
         return value
 
     def new_snapshot(self, digest: str, content: Term) -> MergedSnapshot | None:
-        """Intern a local state under the constructor arguments that reproduce its digest."""
+        """Intern a local state under the constructor arguments that reproduce its digest.
+
+        `content` is (frozen form of the node, its encoded name and timers). The arguments are not
+        sent, so those of each initial state are tried. Returns None if none gives `digest`.
+        """
         form, name_and_timers = content
         name, timers = ValueThawer(name_and_timers, self).run()
         node = thaw(form, self.references)
@@ -78,9 +91,12 @@ class SnapshotCodec(ValueCodec):
             refuse(subject, f"it holds {short_name(min(names))}, which they cannot look up by name")
 
     def why_not_thawable(self, state: LocalState) -> str | None:
+        """Return why a node cannot be rebuilt from its frozen form, or None if it can."""
         if state.definition.kind.ignore:
             return "the attributes in `ignore` are not stored"
         for term in subterms(state.form):
+            # A term begins with its tag. That of an object that cannot be copied continues with the
+            # name of its class.
             if term[0] == OPAQUE:
                 path = state.definition.name + path_to(term, state.form, self.references)
                 return f"{path} is a {short_name(term[1])}"

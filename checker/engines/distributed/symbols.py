@@ -28,6 +28,10 @@ class SymbolTable(References):
     """
 
     def __init__(self, root: object = None, modules: Collection[str] = ()) -> None:
+        """Name the classes, functions and sentinels that are reachable from `root`.
+
+        Objects with the same qualified name are told apart by their path from `root`.
+        """
         super().__init__()
         self.modules = modules
         symbols = [(path, item) for path, item in reachable(root) if is_symbol(item)]

@@ -90,6 +90,7 @@ class LevelJob:
                 expander.value_ids.add_shared(read_values(self.folder, file))
                 expander.loaded_value_files += 1
         frontier = self.frontier[partition]
+        # A file is (name, size in bytes). The estimate assumes 32 bytes per state.
         file_size = 0 if frontier is None else frontier[1]
         expander.start_task(self.known_changes, self.violated, estimated_states=file_size // 32)
         gc.freeze()  # Spark runs the collector after every task; exempt the tables
@@ -102,7 +103,10 @@ def with_errors_reported(
     partition: int,
     to_batch: Callable[[Report], pa.RecordBatch],
 ) -> Iterator[pa.RecordBatch]:
-    """Run `task`, turning errors in the files or in the model into a report."""
+    """Run `task`, turning errors in the files or in the model into a report.
+
+    `to_batch` wraps that report in a row of the task's output schema.
+    """
     try:
         yield from task(job, partition)
     except FORWARDED as error:
@@ -127,6 +131,7 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
     report = Report(part=partition, violations=[], failed=None, sent=0, bytes=0)
     expander = job.expander(partition)
     if file is not None:
+        # A label encodes a state's path. Ranks within the level replace labels that would overflow.
         ranks = label_ranks(job, partition) if job.rank_labels else None
         offset = 0
         for block in read_frontier(job.folder, file):
@@ -142,6 +147,7 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
             report["bytes"] += batch.nbytes
             yield batch
             if failed is not None:
+                # `failed` is a label: `parent label * number of steps + step index`.
                 cause = expander.tables.causes[failed % len(expander.model.steps)]
                 report["failed"] = (failed, type(cause).__name__, str(cause))
                 break
@@ -224,6 +230,9 @@ def merge_partition(
     """Write a partition's unvisited candidates as its next frontier, and return the result.
 
     Among duplicates, the smallest label wins. Raises StoreError, CorruptDataError.
+
+    `blocks` hold the successors that were shuffled to it. `report` comes from the task that
+    expanded the partition, and is completed here. A smaller label means an earlier discovery.
     """
     report |= {
         "states": 0,
@@ -262,6 +271,9 @@ def extend_visited(job: LevelJob, partition: int, stem: str, fingerprints: U64) 
     """Add fingerprints to a partition's visited set, and return its new list of files.
 
     Raises StoreError, CorruptDataError.
+
+    `fingerprints` must be sorted, and `stem` begins the name of the new file. Once there are
+    `MAX_VISITED_FILES`, all are merged into one.
     """
     runs = job.visited[partition]
     if len(runs) < MAX_VISITED_FILES:
@@ -317,7 +329,11 @@ def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
 
 
 def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int) -> pa.RecordBatch:
-    """Return the edges from a block's states that may lie on a cycle. Raises CorruptDataError."""
+    """Return the edges from a block's states that may lie on a cycle. Raises CorruptDataError.
+
+    Each is (source fingerprint, target fingerprint, source label, `depth`). `task.changes`, if
+    given, are the step effects in question; states that admit none are not expanded.
+    """
     if task.changes is not None:
         block = block.take(expander.rows_admitting(block, task.changes))
     batch = expander.to_chunk(block)

@@ -76,13 +76,23 @@ class SharedValues:
 
 
 class ValueIdMap:
-    """Maps between shared value IDs and this process's local IDs."""
+    """Maps between shared value IDs and this process's local IDs.
+
+    A value is the content of one slot of a state. Its *local* ID is its index in this process's
+    tables. Its *shared* ID is assigned by the driver, per slot, and is the same in every process.
+    """
 
     def __init__(self, tables: Tables, codec: ValueCodec) -> None:
+        """Start with no shared IDs.
+
+        `tables` interns this process's values, and `codec` converts them to and from bytes.
+        """
         self.tables = tables
         self.codec = codec
-        self.local_ids: list[list[int]] = [[] for _ in tables.value_ids]  # [slot][shared ID]
-        self._shared_ids = np.full(1 << 10, -1, np.int32)  # [local ID]
+        # The local ID, indexed by slot and then by shared ID.
+        self.local_ids: list[list[int]] = [[] for _ in tables.value_ids]
+        # The shared ID, indexed by local ID; -1 if there is none. The array grows on demand.
+        self._shared_ids = np.full(1 << 10, -1, np.int32)
 
     def add_shared(self, values: Iterable[SerializedValue]) -> None:
         """Register `values` under the next cluster-wide IDs. Raises CorruptDataError."""

@@ -48,7 +48,11 @@ class Outlook:
 
 
 class Lookahead:
-    """Computes the outlook of one property from any state of a model."""
+    """Computes the outlook of one property from any state of a model.
+
+    An outlook says how far the nearest violation is, and whether some execution can still succeed:
+    end or cycle without a violation. One search visits at most `max_states` states.
+    """
 
     def __init__(
         self,
@@ -142,6 +146,7 @@ class Lookahead:
         graph = self.graph
         return is_cyclic(
             {
+                # A self-loop is fair only if every enabled fair step stays in the state.
                 node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
                 for node, targets in successors.items()
                 if prop.kind is not PropertyKind.EVENTUALLY_ALWAYS or not graph.failing(prop, node)
@@ -153,7 +158,11 @@ class Lookahead:
 
         Return None if a later move can still repair the last state, or the search exceeds its
         limit.
+
+        `states` are those of an execution, so step n leads to `states[n]`. The result is also None
+        if a violation is unavoidable from the start.
         """
+        # States from which no execution succeeds. Going backwards lets each search skip them.
         doomed: set[StateNode] = set()
         for number in range(len(states) - 1, -1, -1):
             outlook = self.try_explore(states[number], doomed)

@@ -106,6 +106,8 @@ class LinkEnd(NamedTuple):
 def link_end(i: ArrowBroker, z: BrokerId) -> LinkEnd:
     """Abstract broker `i` on its link to neighbour `z`: whether it routes to subscriber s1 over
     that link, has any next hop or sequence number for s1, and its role on the link.
+
+    s1 is the one subscriber that the proof tracks. Its sequence number is 0 while it is unknown.
     """
     hop = i.direction(S1)
     return LinkEnd(
@@ -139,6 +141,12 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
 
     `outgoing` is in flight to `y` and `incoming` to `i`, one `message_letter` per message. The
     joiner is the end that opened the link; it greets the host with a BMIG message.
+
+    The other end is the host; its role is None until the BMIG arrives. An end "points" if its next
+    hop for the subscriber s is this link, and "knows" s if it has a sequence number for s. The
+    letters are T for TURN (a route reversal), c for a claim (data on s that also reverses the
+    route) and d for other data on s. C, O and - are a BMIG that lists s among its children, among
+    the others or not at all.
     """
     if {i.role, y.role} not in ({JOINER, HOST}, {JOINER, None}):
         return "one end of a link is its joiner, the other its host or not yet greeted"
@@ -167,7 +175,12 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
 
 def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: str) -> str | None:
     """Return the violated conjunct if a link end knows less about subscriber s than its route and
-    the messages `in_flight` (see `message_letter`) require.
+    the messages from `sender` to `receiver` require.
+
+    `in_flight` has a letter per message, oldest first: T is a route reversal (TURN), C and O are
+    greetings (BMIG) that list s, and c and d carry other data on s. An end `knows` s if it has a
+    sequence number for s, has `heard` of s if it has a next hop for s, and `points` if that next
+    hop is this link.
     """
     if not sender.knows and any(code in "cdCO" for code in in_flight):
         return "a broker that sends data on s knows s"
@@ -197,6 +210,9 @@ def violated_broker_conjunct(i: ArrowBroker) -> str | None:
 def link_states(i: LinkEnd) -> tuple[tuple[LinkEnd, str, str], ...]:
     """Return every (far end, outgoing messages, incoming messages) that satisfies the link
     invariant together with the near end `i`.
+
+    Each direction is a string with one letter for each message in flight. An end has no `role`
+    until it sends or receives the link's greeting, and cannot route over the link before that.
     """
     in_flight = [
         "".join(letters) for n in range(MAX_IN_FLIGHT + 1) for letters in product(LETTERS, repeat=n)
@@ -232,9 +248,11 @@ React = Callable[[ArrowBroker, Oracle], tuple[Reaction, Message | None]]
 
 @dataclass(frozen=True)
 class ProofCase:
-    """One proof obligation: a broker, a transition, and the link to `y` that is checked.
+    """One proof obligation: a broker, a transition, and the link to neighbour `y` that is checked.
 
-    `link_states` excludes the message that the transition consumes.
+    `reaction` names the kind of transition, and `react` executes it on a broker in state `shape`.
+    `link_states` lists the possible far ends and in-flight messages of the link, without the
+    message that the transition consumes.
     """
 
     reaction: str
@@ -251,10 +269,12 @@ def induct(
     observe: Callable[[int], None],
     result: InductionResult,
 ) -> None:
-    """Check every case. Raises Undecided.
+    """Check that every transition of a broker preserves the link invariant. Raises Undecided.
 
     Adds to `result` the number of link states checked per kind of transition, and the first
-    counterexample to each conjunct.
+    counterexample to each conjunct. `readings` are the interpretations of ambiguous pseudocode, and
+    `algorithms` substitutes mutated modules. `observe` is called now and then with the count so
+    far.
     """
     world = universe_config(PROTOCOLS["mft-pubsub-r"], readings, {}).world(algorithms)
     total = 0
@@ -266,6 +286,7 @@ def induct(
             sent = "".join(
                 message_letter(send.message) for send in reaction.sends if send.to == case.y
             )
+            # The handler cannot see the far end or the channels, so one run serves them all.
             for link_state in case.link_states:
                 far, outgoing, incoming = link_state
                 conjunct = (
@@ -313,7 +334,12 @@ def _make_counterexample(
     conjunct: str,
     oracle: Oracle,
 ) -> LinkCounterexample:
-    """Describe, with concrete numbers, how the `reaction` to message `m` violates `conjunct`."""
+    """Describe, with concrete numbers, a transition that violates `conjunct` of the link invariant.
+
+    Broker `before` consumed message `m`, if any, and `reaction` holds its new state and the
+    messages that it sent. `link_state` describes the link to neighbour `case.y`. The numbers come
+    from the symbolic path that `oracle` is on.
+    """
     solution = oracle.solution()
     far, outgoing, incoming = link_state
     i = concrete(before, solution)
@@ -357,6 +383,7 @@ def _format_broker(i: ArrowBroker) -> str:
 
 
 def _format_channel(in_flight: str) -> str:
+    """Name the messages of a channel that is abstracted to one letter per message."""
     names = {
         "T": "TURN",
         "C": "BMIG (C)",
@@ -369,7 +396,11 @@ def _format_channel(in_flight: str) -> str:
 
 
 def cases(world: World) -> Iterator[ProofCase]:
-    """Yield every transition of every broker shape, for the link involved and for another link."""
+    """Yield a proof obligation for every transition of every abstract broker state.
+
+    A state fixes the broker's role on each link (None: not yet greeted), its next hop for
+    subscriber s1, whether it knows a sequence number for s1, and whether s1 is attached to it.
+    """
     for n in range(len(NEIGHBOURS) + 1):
         neighbours = NEIGHBOURS[:n]
         # Only the first two links take part in a case, so the order of the others is irrelevant.
@@ -380,9 +411,11 @@ def cases(world: World) -> Iterator[ProofCase]:
                     None,
                     LOST,
                     S1,
+                    # The third neighbour stands for any but the first two.
                     *(z for z in neighbours[:3] if roles[z] is not None),
                 )
                 for hop, knows, attached in product(hops, (False, True), (False, True)):
+                    # A broker that knows s1 has a next hop, which is s1 only if s1 is attached.
                     if not (knows and hop is None) and not (hop == S1 and not attached):
                         yield from _cases_for(world, BrokerShape(roles, hop, knows, attached))
 
@@ -427,6 +460,9 @@ def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
     check.
 
     By symmetry, a transition involves only the first link, and the second stands for all others.
+
+    `links` holds, for each neighbour, the states of the far end and the channels that the invariant
+    allows before the transition.
     """
     near = tuple(shape.roles)[:2]
     can_open_link = len(shape.roles) < len(NEIGHBOURS)
@@ -437,6 +473,8 @@ def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
 
     for z in near[:1]:
         for kind in MESSAGE_KINDS:
+            # A delivery needs this message at the head of the incoming channel. `code` is "" for a
+            # message that the abstraction of channels leaves out.
             code = message_letter(make_message(kind, oracle=None))
             after_delivery = [
                 (far, outgoing, incoming.removeprefix(code))
@@ -452,6 +490,7 @@ def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
             for kind in ("MIG", "SUB", "UNS"):
                 yield case(f"{kind} from its subscriber", _deliver(world, S1, kind), z)
         yield case("detach" if shape.attached else "attach", _toggle_attachment(world), z)
+        # This variant of the protocol treats the reversal of an existing link as a migration.
         if "reroot-is-nothing" in world.rules.readings.removed:
             yield case("turn", _reroot(world, z), z)
     for y in near[1:]:
@@ -460,6 +499,7 @@ def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
             yield case("migrate", _migrate(world, near[0]), y)
     if can_open_link:  # check the new link and an existing one
         new = NEIGHBOURS[-1]
+        # A new link is empty, and its far end is not yet greeted.
         links[new] = tuple(
             (LinkEnd(points=False, heard=heard, knows=knows, role=None), "", "")
             for heard, knows in ((False, False), (True, False), (True, True))
@@ -487,7 +527,12 @@ MESSAGE_KINDS = (
 
 
 def make_message(kind: str, oracle: Oracle | None) -> Message:
-    """Build a message about s1. Its numbers are symbolic, or 1 without an oracle."""
+    """Build a message of `kind` about subscriber s1, with symbolic numbers, or 1 without an oracle.
+
+    `t` is the sequence number of s1. `base` is the number to which a SUB or UNS applies; 0 makes it
+    a claim, which also reverses the route to s1. A BMIG lists s1 among its children (C), among the
+    others (O) or not at all.
+    """
     t = 1 if oracle is None else positive_symbol("t", oracle)
     base = 1 if oracle is None else positive_symbol("base", oracle)
     builders: dict[str, Callable[[], Message]] = {
@@ -511,6 +556,7 @@ def _deliver(world: World, z: Interface, kind: str) -> React:
     """Return the transition in which a broker handles a symbolic `kind` message from sender `z`."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, Message | None]:
+        # The sender is a broker, or else subscriber s1 itself, whose messages have made no hops.
         if z != S1:
             m = make_message(kind, oracle)
         elif kind == "MIG":

@@ -36,6 +36,7 @@ def prefix_upper_bound(text: str) -> str | None:
 
     Surrogate code points are skipped, because no value contains them.
     """
+    # Increment the last character that has a successor, and drop the rest.
     for length in range(len(text), 0, -1):
         code = ord(text[length - 1])
         if code < MAX_CODE_POINT:
@@ -45,6 +46,7 @@ def prefix_upper_bound(text: str) -> str | None:
 
 def string_between(low: str, high: str | None) -> str | None:
     """Return a string strictly between `low` and `high` (None: unbounded), if there is one."""
+    # The least string that is greater than `low`.
     following = low + "\0"
     return following if high is None or following < high else None
 
@@ -82,7 +84,13 @@ def _floor_float(x: Fraction) -> float:
 
 @dataclass(frozen=True)
 class _Attribute:
-    """The Z3 variables for one attribute of a symbolic event."""
+    """The Z3 variables for one attribute of a symbolic event.
+
+    `numbers` and `strings` are the sorted constants that filters compare it with. A number or
+    string is encoded by its `rank`: 2k is the k-th constant, 2k + 1 the gap after it, and -1 the
+    gap before the first. `truth` is the value of a Boolean. The `order` "values" admits only gaps
+    that contain a real value; "dense" assumes that all do.
+    """
 
     name: str
     exists: z3.BoolRef
@@ -108,9 +116,12 @@ class _Attribute:
         """Return a NUMBER or STRING between two adjacent constants, or None if there is none.
 
         Rank 2k + 1 is the gap after the k-th constant.
+
+        Under the order "dense" the result is a placeholder, which says only that the gap exists.
         """
         index = rank // 2
         if kind == STRING:
+            # The first string constant is "", and no string is less.
             if index < 0:
                 return None
             high = self.strings[index + 1] if index + 1 < len(self.strings) else None
@@ -156,6 +167,7 @@ class _Attribute:
         """Return the formula: the attribute satisfies the constraint."""
         if c.operator == "exists":
             return self.exists == bool(c.value)
+        # Pairs of a kind ("b", "n" or "s") and a value. Only "in" may have several.
         constants = list(c.constants())
         if c.operator == "in":
             return z3.And(self.exists, z3.Or([self.equals(k, v) for k, v in constants]))
@@ -189,7 +201,9 @@ def _attributes(filters: tuple[Filter, ...], order: Order) -> dict[str, _Attribu
 
 def _attribute(name: str, constraints: list[Constraint], order: Order) -> _Attribute:
     """Create the Z3 variables of an attribute, and sort the constants that it is compared with."""
+    # Pairs of a kind ("b" Boolean, "n" number, "s" string) and a value.
     constants = [constant for c in constraints for constant in c.constants()]
+    # "" is the least string. A prefix test is an interval, so its upper bound is a constant too.
     strings = {"", *(str(v) for k, v in constants if k == "s")}
     strings |= {
         end
@@ -218,6 +232,9 @@ def find_event(
     """Return an event that matches all of `matching` and none of `excluded`, if there is one.
 
     With `order="dense"` only its existence is meaningful, not its values. Raises Undecided.
+
+    The order "values" considers only values that exist. "dense" assumes that there is a value
+    between any two constants.
     """
     attributes = _attributes((*matching, *excluded), order)
 
@@ -310,6 +327,7 @@ def relations(filters: Mapping[str, Filter]) -> Iterator[Relation]:
             satisfiable_names.append(name)
         else:
             yield Relation(name, "unsatisfiable", "", None)
+    # Each pair occurs in both orders, so `left < right` reports a symmetric relation once.
     for left, right in permutations(satisfiable_names, 2):
         f, g = filters[left], filters[right]
         if covers(f, g):

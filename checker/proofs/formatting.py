@@ -15,7 +15,12 @@ from .witness import NoWitness, Witness
 
 
 def format_counterexample(example: StepCounterexample | LinkCounterexample) -> Iterator[str]:
-    """Yield the lines that describe a counterexample to induction."""
+    """Yield the lines that describe a counterexample to induction.
+
+    That is a step from a state that satisfies the invariant to one that does not. The state before
+    it omits the budget of moves ("(environment)"), empty channels, and the channel that holds only
+    the consumed message.
+    """
     if isinstance(example, LinkCounterexample):
         yield example.reaction
         yield from (f"  {line}" for line in example.lines)
@@ -60,6 +65,7 @@ def as_record(proof: Proof) -> dict[str, Any]:
 
 
 def _counterexample_record(example: StepCounterexample | LinkCounterexample) -> dict[str, Any]:
+    """Return the `--json` record of a counterexample to induction."""
     violation = {"conjunct": example.violation.conjunct, "values": dict(example.violation.values)}
     if isinstance(example, LinkCounterexample):
         return {
@@ -87,6 +93,7 @@ def _counterexample_record(example: StepCounterexample | LinkCounterexample) -> 
 
 
 def _witness_record(reached: Witness | NoWitness) -> dict[str, Any]:
+    """Return the `--json` record of the search for a reachable violation."""
     if isinstance(reached, Witness):
         return {
             "reached": True,

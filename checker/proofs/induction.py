@@ -130,6 +130,9 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
     """Yield the violations of `properties` after a step, assuming that they held before it.
 
     Works on both symbolic and concrete integers.
+
+    Each is a (property name, violation) pair. Only the brokers and subscribers that the step
+    accessed, and the messages that it sent, are checked.
     """
     world = effect.slot_map.world
     declared = effect.slot_map.declared
@@ -149,6 +152,7 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
             yield from subscriber_violations(
                 effect.before[slot], effect.after[slot], declared, properties
             )
+    # Each subscriber's send counter after the step, which bounds its sequence numbers.
     clocks = {
         s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
     }
@@ -182,7 +186,12 @@ def broker_violations(
     properties: Sequence[str],
     was_erased: bool,
 ) -> Iterator[PropertyViolation]:
-    """Yield the violations in a broker's new state, skipping fields that the step left alone."""
+    """Yield the violations in a broker's new state, skipping fields that the step left alone.
+
+    Each is a (property name, violation) pair. `declared` holds the valid names. `was_erased` says
+    that the step is a crash that wipes this broker, so its timestamps may go back. T_i(s).t is the
+    sequence number that broker i stores for subscriber s.
+    """
     # Reading an untouched table would force its lazy choice, and multiply the paths for nothing.
     unchanged = {
         name: ()
@@ -221,8 +230,13 @@ def broker_violations(
 def subscriber_violations(
     before: Subscriber, after: Subscriber, declared: p.DeclaredNames, properties: Sequence[str]
 ) -> Iterator[PropertyViolation]:
-    """Yield the violations in a subscriber's new state."""
+    """Yield the violations in a subscriber's new state.
+
+    Each is a (property name, violation) pair, for one of `properties`. `declared` holds the valid
+    names of filters and brokers.
+    """
     if WELL_FORMED in properties:
+        # The identity test avoids reading unchanged filters, which would branch the symbolic path.
         if after.wants is not before.wants and not declared.filters.issuperset(after.wants):
             yield (
                 WELL_FORMED,
@@ -250,9 +264,10 @@ def subscriber_violations(
 
 
 def misrouted_message(m: Message, channel: Channel | None, world: World) -> Violation | None:
-    """Check that a message is allowed on its channel, which strengthens `well-formed`.
+    """Return a violation if message `m` is not allowed on `channel`, a (sender, receiver) pair.
 
-    `channel` is None for a message that is returned to its sender.
+    `channel` is None for a message that a failed link returns to its sender. The check is an
+    auxiliary invariant in the proof of `well-formed`.
     """
     if channel is None:
         is_allowed = isinstance(m, Pub | Rep)
@@ -288,6 +303,7 @@ def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, int]) -> V
             return Violation(
                 f"an in-flight hop count is at least {min_hops}", (("subscriber", s), ("h", str(h)))
             )
+    # These two messages also count their own hops, apart from those in their timestamps.
     if isinstance(m, Bmig | Bsub) and m.h < 0:
         return Violation("an in-flight hop count is at least 0", (("h", str(m.h)),))
     return None
@@ -320,11 +336,16 @@ def induct(
     """Check every symbolic path of every transition in the universe. Raises Undecided.
 
     `result` is updated in place, so it survives a timeout. A reused oracle keeps its query cache.
+
+    `universe` supplies the steps and their symbolic inputs. `result` gets the number of paths per
+    kind of transition, and the first counterexample for each property, kind and conjunct. `observe`
+    is called now and then with the number of paths so far.
     """
     result = result or InductionResult()
     oracle = oracle or Oracle()
     queries_before = oracle.queries
     for local in universe.local_steps:
+        # The broker topologies in which the step is enabled, one for each distinct behaviour.
         overlays = universe.overlays_for(local.step)
         if not overlays:
             continue
@@ -360,7 +381,11 @@ def execute_step(
     overlays: Sequence[Overlay],
     properties: Sequence[str],
 ) -> tuple[StepInput, list[PropertyViolation]] | None:
-    """Execute one symbolic path of a step; return its input and violations, or None if disabled."""
+    """Execute one symbolic path of a step; return its input and violations, or None if disabled.
+
+    `oracle` selects the path, including which of the broker topologies `overlays` it starts in. An
+    exception in the handler counts as a violation of all `properties`.
+    """
     frame = universe.step_input(local, oracle, overlays)
     if frame is None:
         return None
@@ -380,7 +405,10 @@ def execute_step(
 
 
 def transition_label(step: Step, head: Message | None, world: World) -> str:
-    """Name the kind of transition, such as "SUB from a broker" or "crash volatile"."""
+    """Name the kind of transition, such as "SUB from a broker" or "crash volatile".
+
+    `head` is the message that the step consumes, if any.
+    """
     arguments = dict(step.arguments)
     if head is None:
         client = (
@@ -411,6 +439,9 @@ def confirm_counterexample(
 
     On that path, a transition of kind `reaction` broke property `failed`, one of `properties`.
     Raises Undecided if the violation is not reproduced.
+
+    `frame` is the step's symbolic input: the slot values, and the message `head` that it dequeues
+    from the slot `takes`. `oracle` must still be on the path.
     """
     solution = oracle.solution()
     values = {slot: concrete(value, solution) for slot, value in frame.values.items()}
@@ -434,6 +465,7 @@ def confirm_counterexample(
     if violation.conjunct == RAISED:
         return counterexample(violates_property=True, violation=violation, after=before)
     after = fire(model, step, before)
+    # `fire` returns only the next state. A second run records the accessed slots and sent messages.
     context = StepContext(((slot, before[slot]) for slot in frame.reads), head)
     if isinstance(after, Disabled) or step.act(context) is not None:
         raise Undecided(f"{step}: a counterexample to induction cannot be fired")
@@ -451,6 +483,8 @@ def confirm_counterexample(
             f"{step}: a counterexample to induction is not reproduced by concrete replay:"
             f" {violation}"
         )
+    # Tell the property itself from its auxiliary invariants. MONOTONE is a property of steps, so it
+    # has no state predicate to evaluate.
     violates_property = failed == MONOTONE or any(
         predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced
         for predicate in predicates(universe.world, failed)

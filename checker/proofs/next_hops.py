@@ -73,6 +73,10 @@ def round_violation(timed: TimedMember, now: int) -> str | None:
 def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | None:
     """Return the violated conjunct unless `hop`, the parent of `follower`, ranks above it: by newer
     heartbeat round, then better leader, then earlier acceptance. This rules out cycles.
+
+    `now` is the current round, and `newest` the latest round that a broker has heard of. A parent
+    without a next hop is a leader, which cannot be on a cycle. It need only be as up to date as a
+    follower that knows the current round.
     """
     child = follower.member
     parent = hop.member
@@ -91,7 +95,11 @@ def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | N
 
 
 def sender_violation(sender: TimedMember, beat: Heartbeat, now: int) -> str | None:
-    """Return the violated conjunct if an in-flight heartbeat is ahead of its sender or stale."""
+    """Return the violated conjunct if an in-flight heartbeat is ahead of its sender or stale.
+
+    `beat` must belong to the current round `now`. `sender` must know that round, with the same
+    leader or a better one.
+    """
     knows = sender.member.newest == now and outranks_or_equals(sender.member.leader, beat.leader)
     return None if knows and beat.round == now else SENDER_IS_CURRENT
 
@@ -120,7 +128,12 @@ CASES = (
 def induct(
     readings: Readings, oracle: Oracle, observe: Callable[[int], None], result: InductionResult
 ) -> None:
-    """Add each transition's path count and first counterexamples to `result`. Raises Undecided."""
+    """Check that every transition of the heartbeat protocol preserves the ranking of next hops.
+
+    Adds the number of symbolic paths per transition, and the first counterexample to each conjunct,
+    to `result`. A transition is checked once for each role that a second broker can have in it.
+    `observe` receives the number of paths so far. Raises Undecided.
+    """
     for reaction, other_role in CASES:
         for details, conjunct in paths(
             partial(check_transition, reaction, other_role, readings), oracle
@@ -148,6 +161,11 @@ def check_transition(
     """Execute one symbolic path of a transition, assuming that the invariant holds before it.
 
     Return the labelled values to display, and the first violated conjunct, if any.
+
+    Broker `me` performs the transition named `reaction`. `other_role` relates the second broker to
+    it: SENDER sent the heartbeat that `me` receives, FOLLOWER has `me` as its next hop, and
+    RECEIVER has yet to get a heartbeat from `me`. `now` is the current round, and `misses` the
+    number of missed rounds that a broker tolerates.
     """
     now = cast(int, oracle.symbol("now"))
     misses = cast(int, oracle.symbol("misses"))
@@ -173,6 +191,7 @@ def check_transition(
         oracle.assume(i.takes(beat, now, misses, readings))
         after = TimedMember(i.follows(beat, OTHER), oracle.symbol("later"))
         in_flight = in_flight or beat
+        # This acceptance is later than every earlier one.
         oracle.assume_at_most(me.accepted_at + 1, after.accepted_at)
         oracle.assume_at_most(other.accepted_at + 1, after.accepted_at)
     elif reaction == START_ROUND:

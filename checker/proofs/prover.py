@@ -92,7 +92,11 @@ class _CachedInduction:
 
 @dataclass
 class Prover:
-    """Proves properties, reusing results between protocols that share handlers and readings."""
+    """Proves properties, reusing results between protocols that share handlers and readings.
+
+    A reading is an interpretation of ambiguous pseudocode. `mutant` names a fault to inject into
+    the algorithms, and `observe` receives progress messages.
+    """
 
     mutant: str | None = None
     deadline: float | None = None  # a time.monotonic() value
@@ -102,7 +106,10 @@ class Prover:
     def prove(
         self, protocol: str, readings: Readings, label: str, names: Sequence[str] = PROVABLE
     ) -> Iterator[Proof]:
-        """Yield a result for each property in `names`, in the order of `PROVABLE`."""
+        """Yield a result for each property in `names`, in the order of `PROVABLE`.
+
+        `label` is the name of `readings` to show in the results.
+        """
         definition = KNOWN_PROTOCOLS[protocol]
         for name in PROVABLE:
             if name not in names:
@@ -124,8 +131,13 @@ class Prover:
             yield proof
 
     def _prove_property(self, proof: Proof, definition: Protocol, readings: Readings) -> None:
-        """Run the induction for `proof.property`, and fill in the verdict and its evidence."""
+        """Run the induction for `proof.property`, and fill in the verdict and its evidence.
+
+        A counterexample to induction may start in an unreachable state. So the verdict is VIOLATED
+        only if a search also finds an execution, and otherwise NOT_INDUCTIVE.
+        """
         started = time.monotonic()
+        # These properties share one induction, whose result is cached.
         structural = tuple(
             name for name in STRUCTURAL_PROPERTIES if why_not_applicable(name, definition) is None
         )
@@ -166,9 +178,11 @@ class Prover:
         properties: tuple[str, ...],
         results: list[InductionResult],
     ) -> str:
-        """Append an induction result per universe variant; partial results survive Undecided.
+        """Prove `properties` by induction, or reuse a cached proof; append the outcome to
+        `results`.
 
-        Return the name of the other protocol whose cached results were reused, or "".
+        There is one result per variant of the network assumptions, and partial results survive
+        Undecided. Return the name of the other protocol whose cached results were reused, or "".
         """
         key = (
             tuple(definition.handlers.items()),
@@ -179,6 +193,7 @@ class Prover:
             definition.names_subscribers,
             properties,
         )
+        # A cached proof applies if the readings that it consulted have the same values here.
         for cached in self._cache.get(key, ()):
             if all(getattr(readings, name) == value for name, value in cached.readings.items()):
                 results += cached.results
@@ -199,6 +214,7 @@ class Prover:
         algorithms = apply(self.mutant) if self.mutant is not None else None
         oracle = Oracle(self.deadline)
         all_readings = {reading.name for reading in fields(readings)}
+        # Two properties have a proof of their own, which does not track the readings that it uses.
         if properties == (ARROW,):
             results.append(InductionResult())
             arrow_links.induct(
@@ -221,6 +237,7 @@ class Prover:
             )
             return all_readings
         used: set[str] = set()
+        # Only this property assumes bounds on the symbolic integers.
         bounded = properties == (TIMESTAMP_BOUND,)
         for universe in universes(definition.name, readings, algorithms, bounded):
             results.append(InductionResult())
@@ -238,10 +255,12 @@ class Prover:
 
 def why_not_applicable(name: str, protocol: Protocol) -> str | None:
     """Return why the property cannot be proved for this protocol, or None if it can."""
+    # The proof of `arrow` is the only one that models a subclass of `Broker`.
     if protocol.broker is not Broker and name != ARROW:
         return f"the proof does not model the extra broker state of {protocol.name}"
     if name in PROPERTIES:
         return not_applicable(PROPERTIES[name], protocol)
+    # The one provable property outside the registry says that timestamps never decrease.
     return None if protocol.timestamps else f"{protocol.name} keeps no timestamps"
 
 

@@ -30,7 +30,11 @@ class Infeasible(Exception):
 
 
 class SymbolicInt:
-    """A linear term over integer variables. Comparisons branch through the oracle."""
+    """A linear term over integer variables. Comparisons branch through the oracle.
+
+    Its value is `constant` plus the sum of `terms`, which are (variable name, non-zero coefficient)
+    pairs sorted by name.
+    """
 
     __slots__ = ("constant", "oracle", "terms")
 
@@ -96,6 +100,7 @@ class SymbolicInt:
         term = self._plus(other, -1)
         if term is None:
             return NotImplemented
+        # terms[0][1] is the coefficient of the first variable.
         if term.terms and term.terms[0][1] < 0:  # normalize, so that a = b and b = a are one atom
             term = -term
         return self.oracle.decide(("=", term.terms, term.constant))
@@ -169,14 +174,21 @@ class _PathCondition:
 
 
 class Oracle:
-    """Resolves the branches of a symbolic execution, enumerating paths depth-first."""
+    """Resolves the branches of a symbolic execution, enumerating paths depth-first.
+
+    An atom is a comparison (relation, terms, constant), which means `terms + constant <= 0` or `=
+    0`. A literal is an atom with its truth value. The path condition is the conjunction of the
+    literals decided so far.
+    """
 
     def __init__(self, deadline: float | None = None) -> None:
         self.deadline = deadline  # a time.monotonic() value
         self.queries = 0  # number of Z3 calls
         # [option taken, number of options] for each branch of the current path
         self._trail: list[list[int]] = []
+        # The index in `_trail` of the next branch.
         self._position = 0
+        # The empty path condition, which is the root of the cache, and the current one.
         self._start = self._path = _PathCondition(())
         self._solver = new_solver()
         self._variables: dict[str, z3.ArithRef] = {}
@@ -200,6 +212,7 @@ class Oracle:
         relation, terms, constant = atom
         if not terms:
             return constant <= 0 if relation == "<=" else constant == 0
+        # The path condition for each outcome, or None where it is infeasible.
         yes, no = self._branches(atom)
         holds = no is None or (yes is not None and self._branch(2) == 0)
         successor = yes if holds else no
@@ -237,6 +250,7 @@ class Oracle:
 
     def backtrack(self) -> bool:
         """Advance the deepest branch that has an untried option; return False if none has."""
+        # Each entry of the trail is [option taken, number of options].
         del self._trail[self._position :]
         while self._trail and self._trail[-1][0] + 1 == self._trail[-1][1]:
             self._trail.pop()
@@ -281,6 +295,7 @@ class Oracle:
         """
         constraints = [self._expression(literal) for literal in self._path.literals]
         names = sorted({name for (_, terms, _), _ in self._path.literals for name, _ in terms})
+        # Small non-negative values make a counterexample readable. None lifts the bounds.
         for limit in (2, 8, None):
             bounds = []
             if limit is not None:
@@ -338,8 +353,10 @@ def paths(body: Callable[[Oracle], T], oracle: Oracle) -> Iterator[T]:
 
 
 def concrete(value: Any, solution: Mapping[str, int]) -> Any:
-    """Substitute `solution` for the variables in `value`. An unread `Lazy` gets its first
-    option.
+    """Substitute `solution` for the variables in `value`. An unread `Lazy` gets its first option.
+
+    Tuples and dataclasses are rebuilt recursively. A variable that `solution` omits is
+    unconstrained, and becomes 1.
     """
     if isinstance(value, SymbolicInt):
         return sum(factor * solution.get(name, 1) for name, factor in value.terms) + value.constant

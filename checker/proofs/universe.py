@@ -208,6 +208,10 @@ class StepInput:
 class Universe:
     """The symbolic states of one protocol under given readings and assumptions.
 
+    The network has brokers b1 to b3, subscribers s1 and s2, and publisher p1. Readings are
+    interpretations of ambiguous pseudocode. An overlay is a topology of the brokers. An `Oracle`
+    makes every choice, and is rerun until it has made them all.
+
     With `bounded`, all integers satisfy the induction hypothesis of `timestamp-bound`.
     """
 
@@ -242,7 +246,10 @@ class Universe:
     def _foci(self, step: Step) -> Sequence[BrokerId | None]:
         """Return the brokers to give an arbitrary state, one at a time, when checking `step`:
         (None,) if it involves no broker state, and () to skip it, as for a symmetric duplicate.
+
+        By symmetry, b1 is the acting broker, b2 its peer and s1 the acting subscriber.
         """
+        # The nodes or the link that the step names, such as [sender, receiver] for a delivery.
         names = [
             value
             for key, value in step.arguments
@@ -266,6 +273,7 @@ class Universe:
             case ("link-down", ["b1–b2"]) | ("merge", ["b1", "b2"]) | ("crash", ["b1"]):
                 return (B1, B2)
             case "migrate", ["b1", "b2"]:
+                # A migration also touches the former parent.
                 return (B1, B2, B3)
         return ()
 
@@ -291,10 +299,11 @@ class Universe:
         return tuple(seen)
 
     def overlays_for(self, step: Step) -> tuple[Overlay, ...]:
-        """Return one overlay from each class that the step can distinguish.
+        """Return one overlay from each group of overlays that the step treats alike.
 
-        A class is determined by the step's footprint and by the parent, pending turn and links of
-        the migrating broker. The rest of the overlay affects only the new overlay.
+        A group is determined by the slots that the step accesses (its footprint) and by the parent,
+        pending next-hop reversal ("turn") and links of the migrating broker. The rest of the
+        overlay affects only the new overlay. Overlays in which the step is disabled are left out.
         """
         migrates = step.action in ("migrate", "merge", "turn")
         if self.world.overlay not in step.footprint.reads:
@@ -315,7 +324,12 @@ class Universe:
     def step_input(
         self, local: LocalStep, oracle: Oracle, overlays: Sequence[Overlay]
     ) -> StepInput | None:
-        """Return a symbolic input for the step, or None if it is disabled."""
+        """Return a symbolic input for the step, or None if it is disabled.
+
+        Broker `local.focus` gets an arbitrary state, and the others are empty. The topology is one
+        of `overlays`. The result's `head` is the message that the step dequeues from the slot
+        `takes`.
+        """
         world = self.world
         step = local.step
         values: dict[Slot, Any] = {
@@ -323,10 +337,13 @@ class Universe:
             world.budget: self._budget(),
         }
         values |= self._client_values(step, oracle)
+        # The slots that a step accesses can depend on the value of one slot.
         slot, select = self._footprint_selector(step)
         footprint = select(values.get(slot))
         if isinstance(footprint, Disabled):
             return None
+        # A change of topology that does not touch the focused broker is checked under another
+        # focus.
         if (
             step.action in _OVERLAY_ACTIONS
             and local.focus is not None
@@ -366,6 +383,7 @@ class Universe:
         values: dict[Slot, Any] = {}
         for s in SUBSCRIBERS:
             slot = world.subscriber[s]
+            # Only the position of s1 varies, and only if the step reads it. s2 stays at b1.
             anywhere = s == S1 and step.action != "crash" and slot in step.footprint.reads
             values[slot] = self.subscriber(s, oracle, anywhere)
         for p, slot in world.publisher.items():
@@ -386,6 +404,7 @@ class Universe:
         values: dict[Slot, tuple[Message, ...]] = {
             slot: () for slot in queues if slot in footprint.reads
         }
+        # By symmetry, the channels to s2 and b3 need no messages.
         outgoing = [
             slot
             for (u, v), slot in world.channel.items()
@@ -415,12 +434,17 @@ class Universe:
         return oracle.symbol(f"sent({s})") if self.protocol.timestamps else 0
 
     def _footprint_selector(self, step: Step) -> tuple[Slot, Callable[[Any], Footprint | Disabled]]:
-        """Return the slot that determines the step's footprint, and the function that does so."""
+        """Return the slot that determines the step's footprint, and the function that does so.
+
+        The footprint is the set of slots that the step accesses. If it is constant, the slot is -1,
+        which does not exist, and the function ignores its argument.
+        """
         selectors = self.model.hints.dynamic_footprints
         return selectors.get((step.action, step.arguments), (-1, lambda _: step.footprint))
 
     def subscriber(self, s: SubscriberId, oracle: Oracle, anywhere: bool) -> Subscriber:
         """Return a subscriber with arbitrary filters, attached to b1 unless `anywhere` is set."""
+        # (current or last broker, whether it is attached)
         positions: tuple[tuple[BrokerId | None, bool], ...] = (
             (B1, True),
             (B1, False),
@@ -443,7 +467,12 @@ class Universe:
         )
 
     def broker(self, b: BrokerId, oracle: Oracle, sender: str | None) -> Broker:
-        """Return broker `b` in an arbitrary state in which `sender` is connected to it."""
+        """Return broker `b` in an arbitrary state in which `sender` is connected to it.
+
+        `sender` is the node whose message `b` is about to receive, if any. s2 is always attached,
+        and s1 may be. If the protocol has timestamps, each is a sequence number `t` and a hop count
+        `h`, and only that of s1 may be absent.
+        """
         others = tuple(other for other in BROKERS if other != b)
         neighbours = [
             chosen for chosen in subsets(others) if sender not in others or sender in chosen
@@ -478,8 +507,11 @@ class Universe:
         return self._tables[others]
 
     def _all_tables(self, others: tuple[BrokerId, ...]) -> tuple[tuple[Entry, ...], ...]:
-        """Combine any next hop, or none, for each filter of s1 with at most one entry of s2."""
+        """Return the routing tables that combine any next hop, or none, for each filter of s1 with
+        at most one entry of s2. `others` are the broker's possible neighbours.
+        """
         hops: tuple[Interface, ...] = (*others, S1)
+        # Anonymous entries have no owner, so any set of them is a valid table.
         if not self.protocol.names_subscribers:
             return subsets(tuple(Entry(f, z, NOBODY) for f in FILTERS for z in hops))
         filters = FILTERS[:1] if self.bounded else FILTERS
@@ -493,7 +525,10 @@ class Universe:
     # ---- messages --------------------------------------------------------------------------------
 
     def _recipient_lists(self) -> tuple[tuple[SubscriberId, ...], ...]:
-        """Return the possible lists of subscribers for whom a publication was sent (`sent_for`)."""
+        """Return the possible lists of subscribers for whom a publication was sent (`sent_for`).
+
+        The list is always empty unless the reading `return_to` is "original".
+        """
         return ((S1,), (S1, S2), ()) if self.world.rules.readings.return_to == "original" else ((),)
 
     @cached_property
@@ -518,6 +553,7 @@ class Universe:
         if v in SUBSCRIBERS:
             arriving: tuple[Message, ...] = (Pub(E1), Rep(E1, S1), *map(Filters, subsets(FILTERS)))
             return oracle.pick(arriving)
+        # A subscriber sends only SUB, UNS and MIG. A broker may send any kind that has a handler.
         kinds = [kind for kind in self.protocol.handlers if u in BROKERS or kind in (Sub, Uns, Mig)]
         return self._message_of_kind(oracle.pick(kinds), oracle)
 
@@ -546,6 +582,7 @@ class Universe:
             case "Bquery":
                 message = Bquery(S1, *self._timestamp(S1, "", oracle))
             case _:
+                # The remaining kind is Bsub. T_j is the timestamp that its sender stores for s1.
                 t, h = self._timestamp(S1, "T_j", oracle, minimum=1)
                 message = Bsub(
                     subscriber=S1,
@@ -585,7 +622,12 @@ class Universe:
     def _timestamp(
         self, s: SubscriberId, prefix: str, oracle: Oracle, minimum: int = 0
     ) -> tuple[Any, Any]:
-        """Return a symbolic sequence number and hop count."""
+        """Return a symbolic sequence number and hop count.
+
+        They belong to subscriber `s`, and `prefix` distinguishes the names of their variables. With
+        `bounded`, the number is at most the send counter of `s` and the hop count at least
+        `minimum`.
+        """
         if not self.protocol.timestamps:
             return 0, 0
         t = oracle.symbol(f"{prefix}.t" if prefix else "t")

@@ -61,9 +61,15 @@ def find_witness(
     deadline: float | None,
     observe: Callable[[str], None],
 ) -> Witness | NoWitness:
-    """Return the first violation found in the bundled scenarios. Raises Undecided on timeout."""
+    """Return the first violation of property `name` found in the bundled scenarios, or else the
+    bounds of the search.
+
+    `mutant` names a fault to inject. `deadline` is a `time.monotonic()` value, after which
+    Undecided is raised. `observe` receives the name of each scenario before it is searched.
+    """
     scenarios = states = 0
     for scenario in scenarios_by_size():
+        # MONOTONE (timestamps never decrease) is not in the registry, and has its own search.
         properties = (name,) if name in PROPERTIES else ()
         config = make_config(
             scenario,

@@ -58,6 +58,7 @@ class ScenarioConfig:
 
     def world(self, algorithms: Mapping[str, ModuleType] | None = None) -> World:
         """Return the nodes and state layout. `algorithms` substitutes mutated or traced modules."""
+        # Deprecated readings remove mechanisms of the repaired protocol by editing its source.
         if self.readings.removed:
             from .coverage.ablations import ablated
 
@@ -70,6 +71,7 @@ class ScenarioConfig:
         """Return the scenario with this configuration's network assumptions and readings
         (interpretations of ambiguous pseudocode) written into it.
         """
+        # Leave out the deprecated readings that remove a mechanism, unless they are in use.
         unused = ABLATIONS.keys() - self.readings.removed
         readings = tuple(
             item
@@ -108,6 +110,9 @@ def make_config(
     A reading is an interpretation of ambiguous pseudocode: `readings` names a set that replaces the
     file's, and `reading` overrides single values. `world` names a preset of network assumptions; an
     explicit assumption, given here or in the file, takes precedence over it.
+
+    `losses` and `repeats` replace the budgets of lost messages and early retransmissions. `periods`
+    limits the heartbeat periods explored. Empty `properties` selects all that apply.
     """
     name = scenario.protocol if protocol is None else protocol
     _require_known("protocol", name, KNOWN_PROTOCOLS)
@@ -135,6 +140,7 @@ def make_config(
             ' "heartbeat"'
         )
     definition = KNOWN_PROTOCOLS[name]
+    # Later entries win: the protocol's published choices, the file, then single options.
     overrides = {
         **definition.printed(),
         **(dict(scenario.readings) if readings is None else {}),
@@ -198,6 +204,10 @@ def select_properties(
     """Return `properties`, or else all those of `protocol`, in the registry's order.
 
     Raises UsageError for a property that does not exist under this protocol and these readings.
+
+    A reading is an interpretation of ambiguous pseudocode. A property's `only` restricts it to one
+    protocol. Its `reading` makes it available only if that reading has its first alternative value,
+    at index 1 of `KNOWN_READINGS`.
     """
     for requested in properties:
         _require_known("property", requested, PROPERTIES)

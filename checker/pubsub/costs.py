@@ -75,6 +75,11 @@ class CausalGraph:
     """A weighted graph with one node per state, followed by one node per item of that state.
 
     Node 0 is the sink where all chains end.
+
+    An item is a message in flight or an event stored at a broker. An edge between states weighs the
+    number of messages that the step sends. An edge between items leads from a cause to its effect,
+    and weighs what the delivery adds to that causal chain. `search` is the finished exploration,
+    and a row is a state encoded as one value id per slot.
     """
 
     config: ScenarioConfig
@@ -91,6 +96,7 @@ class CausalGraph:
 
     def __post_init__(self) -> None:
         world = self.config.world()
+        # `brokers` and `channels` are sets of slots, and `clients` is a set of names.
         self.brokers = {*world.broker.values()}
         self.channels = {*world.channel.values()}
         self.clients = {*world.subscriber, *world.publisher}
@@ -98,6 +104,7 @@ class CausalGraph:
         self.slots = sorted(
             self.brokers | self.channels | {world.slot[name] for name in world.return_slots}
         )
+        # Delivered messages that their sender may yet treat as undelivered.
         self.in_doubt_slots = {
             world.slot["in doubt", *channel] for channel in world.doubtful_channels
         }
@@ -120,6 +127,7 @@ class CausalGraph:
         ]
         for node, item in enumerate(self.initial_items, offsets[0] + 1):
             self.chain_starts[kind(item)].add(node)
+        # The edges of node n are those from index out[n] up to out[n + 1].
         self.graph.out.extend([0, 0])  # the sink has no edges
         for i, row in enumerate(rows):
             edges: list[list[tuple[int, int]]] = [[] for _ in range(offsets[i], offsets[i + 1])]
@@ -135,6 +143,7 @@ class CausalGraph:
                 for source, target, weight in self.step_edges(
                     step_index, state, after, target_offset
                 ):
+                    # Source 0 stands for the node of the state itself.
                     edges[(source or offsets[i]) - offsets[i]].append((target, weight))
             for outgoing in edges:
                 self.graph.targets.extend([target for target, _ in outgoing])
@@ -208,6 +217,8 @@ class CausalGraph:
                 previous = self.message_nodes.get(id(item), 0)
                 if slot in self.channels and previous in (0, head):
                     sent += 1
+                # Find the item's cause. An event is tagged with the node that held it. Any other
+                # message stems from its earlier self, or else from the delivered message.
                 event = item if slot in self.brokers else event_of(item)
                 if event is not None:
                     source = getattr(event, "node", 0)
@@ -226,6 +237,7 @@ class CausalGraph:
         """
         ends = dict(step.arguments)
         inner = message.message if isinstance(message, Frame) else message
+        # A message that already names its subscribers needs no matching.
         matched = isinstance(inner, Rep | PubFor) or bool(getattr(inner, "matched", ()))
         is_broker_link = not self.clients & {ends["from"], ends["to"]}
         weight = LINK_WEIGHT
@@ -295,6 +307,9 @@ def longest_paths(graph: Adjacency, weights: list[int]) -> list[float]:
     """Return the maximum path weight from each node, by Bellman-Ford relaxation.
 
     Nodes that can reach a strongly connected component with a positive edge get `inf`.
+
+    Weights are non-negative. The edges of node n have the indices from `graph.out[n]` up to
+    `graph.out[n + 1]`, in both `graph.targets` and `weights`.
     """
     heaviest: list[float] = [0] * (len(graph.out) - 1)
     for component in cyclic_sccs(range(len(heaviest)), graph.successors):
@@ -324,6 +339,7 @@ def longest_paths(graph: Adjacency, weights: list[int]) -> list[float]:
 
 def event_of(message: Message) -> str | None:
     """Return the event that a message carries, if any."""
+    # A frame of an acknowledged link wraps its payload in `message`.
     return getattr(getattr(message, "message", message), "event", None)
 
 

@@ -24,7 +24,12 @@ class GenerationLimits:
 
 
 def draw_scenario(choose: Choose, limits: GenerationLimits, protocol: str) -> Scenario:
-    """Build a scenario from calls to `choose`. Smaller choices give smaller scenarios."""
+    """Build a scenario from calls to `choose`. Smaller choices give smaller scenarios.
+
+    `choose(n)` returns an integer in `range(n)`. `parents` gives the parent of each broker after
+    the first, and `homes` the broker of each subscriber. `free` holds the budgets of unscripted
+    actions, at least one of which is positive.
+    """
     brokers = 2 + choose(limits.brokers - 1)
     parents = [choose(k) for k in range(1, brokers)]
     homes = [choose(brokers) for _ in range(1 + choose(limits.subscribers))]

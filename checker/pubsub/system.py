@@ -43,6 +43,8 @@ ALTERNATIVE_LOSSES = 10
 
 @dataclass(frozen=True, repr=False)
 class ScenarioSystem(System):
+    """A scenario under a published protocol, optionally with the injected fault `mutant`."""
+
     config: ScenarioConfig
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
@@ -87,8 +89,10 @@ class ScenarioSystem(System):
     # ---- derived systems -------------------------------------------------------------------------
 
     def select(self, properties: Sequence[str]) -> Self:
+        """Return a copy that checks only `properties`; an empty list changes nothing."""
         if not properties:
             return self
+        # no_exception is built in, so the registry of properties does not list it.
         config, names = self.config, tuple(name for name in properties if name != NO_EXCEPTION)
         if names:
             names = select_properties(config.scenario, config.protocol, config.readings, names)
@@ -106,6 +110,7 @@ class ScenarioSystem(System):
         return replace(self, config=replace(self.config, assume=assume))
 
     def on_sockets(self) -> Self:
+        """Return a copy with the network assumptions of a run over TCP. Raises UsageError."""
         self.require_applicable()
         if self.config.protocol == OVERLAY:
             raise UsageError(
@@ -176,6 +181,7 @@ class ScenarioBuilder(ModelBuilder):
         return use(*self.compiled)
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Return a verdict for each selected property, including those that do not apply."""
         config = self.system.config
         reasons = {
             name: config.why_not_applicable() or config.not_applicable(name)
@@ -186,6 +192,9 @@ class ScenarioBuilder(ModelBuilder):
         }
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        """Yield warnings about the scenario and, after a complete search, about scripted moves that
+        never fire or may wait forever.
+        """
         yield from scenario_warnings(self.system.config.effective_scenario())
         if model is None or exploration is None or not exploration.complete:
             return
@@ -208,6 +217,9 @@ class ScenarioBuilder(ModelBuilder):
             self.coverage = GuardCoverage()
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:
+        """Return the pseudocode conditions that were never true, never false or never evaluated, or
+        None if they were not counted.
+        """
         if self.coverage is None:
             return None
         guards = uncovered_guards(self.coverage, KNOWN_PROTOCOLS[self.system.config.protocol])
@@ -218,9 +230,15 @@ class ScenarioBuilder(ModelBuilder):
 
 @dataclass(frozen=True)
 class ScenarioDeployment(Deployment):
+    """The settings for running a scenario's nodes as separate processes."""
+
     system: ScenarioSystem
 
     def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return each node's configuration by name.
+
+        `mutant` names a fault to inject: "NAME" for all nodes, or "NAME@NODE" for one.
+        """
         plain = node_config(self.system)
         name, _, only = (mutant or "").partition("@")
         if only and only not in plain.layout.nodes:
@@ -237,6 +255,9 @@ class ScenarioDeployment(Deployment):
         return tuple(subscriber.name for subscriber in self.system.config.scenario.subscribers)
 
     def allowing_losses(self, count: int) -> ScenarioSystem:
+        """Return the system in which the radio may silently lose up to `count` messages, or the
+        scenario's own budget if that is larger. A count of 0 changes nothing.
+        """
         if not count:
             return self.system
         scenario = self.system.config.scenario
@@ -245,11 +266,13 @@ class ScenarioDeployment(Deployment):
         return replace(self.system, config=config).assuming(radio="silent")
 
     def log_manifest(self) -> tuple[str, str]:
+        """Return the name and TOML text of the file that describes the scenario of a run's logs."""
         config = self.system.config
         scenario = replace(config.effective_scenario(), protocol=config.protocol, expect=())
         return SCENARIO_MANIFEST, to_toml(scenario)
 
     def alternatives(self) -> Iterator[tuple[str, ScenarioSystem]]:
+        """Yield (description, system) for variants that each change one network assumption."""
         variants = {
             f"{name.replace('_', '-')} = {value}": self.system.assuming(**{name: value})
             for name, value in ALTERNATIVES

@@ -178,6 +178,7 @@ class ScenarioRecording(Recording):
         return digest(self.as_recorded(state))
 
     def has_message(self, step: TraceStep) -> bool:
+        """Return whether a replayed step consumed the message that the file records for it."""
         recorded = self.steps[step.number - 1].message
         return bool(self.as_recorded(step.message) == self.as_recorded(recorded))
 
@@ -241,6 +242,7 @@ def _required_format(header: Header) -> str:
 
 
 def _header_data(header: Header) -> dict[str, JSON]:
+    """Return the first line of a trace file as JSON. The violation is stored as `breach`."""
     violation = header.violation
     breach: JSON = None
     if violation is not None:
@@ -296,6 +298,7 @@ def loads(text: str, where: str) -> ScenarioRecording:
         raise TraceError(
             where, 1, f"the file has {size} bytes", f"the limit for a trace is {MAX_BYTES}"
         )
+    # `number` tracks the line of the file that an error will cite.
     (number, line), *lines = [*content_lines(text)] or [(1, "")]
     try:
         header = _read_header(_parse_object(line))
@@ -418,7 +421,11 @@ def _read_header(data: dict[str, object]) -> Header:
 
 
 def _check_consistency(header: Header) -> None:
-    """Raise FieldError if the fields of the header contradict each other."""
+    """Raise FieldError if the fields of the header contradict each other.
+
+    `breach` is the file's key for the violation. `loop` is the index of the step at which a
+    liveness counterexample starts to repeat.
+    """
     name = header.property
     config = header.config()
     if (name is None) != (header.violation is None):
@@ -456,7 +463,12 @@ def _check_consistency(header: Header) -> None:
 
 
 def _check_size(header: Header) -> None:
-    """Reject a header whose model would take too long to build; a small file can describe one."""
+    """Reject a header whose model would take too long to build; a small file can describe one.
+
+    `work` estimates that cost. It counts the pairs of brokers, once more for each subscriber and
+    each kind of unscripted move between two brokers. It adds the square of each broker's possible
+    neighbours and clients.
+    """
     scenario = header.scenario
     brokers = len(scenario.brokers)
     clients = len(scenario.subscribers) + len(scenario.publishers)

@@ -70,11 +70,16 @@ def legacy_value(value: Any) -> Any:
 
 
 def find_correction(assume: Assumptions, step: Step, message: Message | None) -> str | None:
-    """Describe the later model fix that may make a legacy trace diverge at `step`, if any."""
+    """Describe the later model fix that may make a legacy trace diverge at `step`, if any.
+
+    A legacy trace is one recorded by an earlier release. `message` is the one that the step
+    consumes. `bounce` is "later" if undelivered messages return to their sender in a separate step.
+    """
     is_volatile_crash = step.action == "crash" and ("state", "volatile") in step.arguments
     if is_volatile_crash and assume.bounce == "later":
         return VOLATILE_CRASH
     payload = getattr(message, "message", message)
     if step.action == "deliver" and isinstance(payload, Turn):
+        # Legacy route reversals (TURN) are all read with the sequence number 1.
         return NEWER_TURN if any(entry.t > 1 for entry in payload.turned) else None
     return None

@@ -58,7 +58,11 @@ class ScenarioResult:
 
 
 def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) -> ScenarioResult:
-    """Check one scenario within the limits of `task`. Raises MutantError or KeyboardInterrupt."""
+    """Check one scenario within the limits of `task`. Raises MutantError or KeyboardInterrupt.
+
+    `finder` derives the cause of each violation: the failed condition and the pseudocode lines that
+    its counterexample executes. The lines are omitted for a mutant.
+    """
     config = task.configure(scenario)
     options = EngineOptions(
         task.max_states, task.max_depth, reduce=task.reduce, fingerprint_bits=task.fingerprint_bits
@@ -101,7 +105,11 @@ class CauseGroup:
 
 @dataclass(slots=True)
 class BatchSummary:
-    """Running totals over the scenarios checked so far."""
+    """Running totals over the scenarios checked so far.
+
+    A cause is the signature by which violations are grouped. `shortest` is the length of the
+    shortest counterexample for each property.
+    """
 
     scenarios: int = 0
     violating: int = 0

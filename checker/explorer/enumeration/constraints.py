@@ -128,6 +128,7 @@ def _combine(
 
 
 def _parse_atom(text: str) -> tuple[Constraint, str]:
+    """Parse a negation, a parenthesized expression or a phrase; also return the unparsed rest."""
     if text.startswith("not "):
         inner, rest = _parse_atom(text[4:])
         return lambda problem: z3.Not(inner(problem)), rest
@@ -153,7 +154,11 @@ def _bind_match(build: PhraseBuilder, match: re.Match[str]) -> Constraint:
 
 
 def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
-    """Return each move or publication with the condition under which it has this kind."""
+    """Return (index, formula) for each move or publication that may have this kind.
+
+    The formula is true if it does. Publications are numbered after the moves. An action is a tuple
+    (kind, subject, target).
+    """
     if kind == "publication":
         return [(problem.size.moves + e, z3.BoolVal(True)) for e in range(problem.size.events)]
     return [
@@ -167,7 +172,11 @@ def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
     " concurrent| in a row|)"
 )
 def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    """Return the formula for a phrase that counts actions, such as "two migrations concurrent"."""
+    """Return the formula for a phrase that counts actions, such as "two migrations concurrent".
+
+    The group `least` is "at least ", "at most " or empty for an exact count. Group 3 is the kind of
+    action. `how` is " concurrent", " in a row" or empty. A unit is a move or a publication.
+    """
     numeral = match["number"]
     number = NUMBERS[numeral] if numeral in NUMBERS else int(numeral)
     candidates = units_of_kind(problem, match[3])
@@ -187,7 +196,9 @@ def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
 
 
 def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -> z3.BoolRef:
-    """Return the formula: units `i` and `j` are concurrent, or else ordered either way."""
+    """Return the formula: the moves or publications `i` and `j` are unordered if `relation` is "
+    concurrent", and otherwise ordered either way.
+    """
     return (
         problem.concurrent(i, j) if relation == " concurrent" else z3.Not(problem.concurrent(i, j))
     )
@@ -195,7 +206,10 @@ def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -
 
 @_rule("an? KIND (?P<how>after|before|concurrent with) an? (?:other )?KIND")
 def _order_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    """Return the formula: an action of one kind is before, after or concurrent with another."""
+    """Return the formula: an action of one kind is before, after or concurrent with another.
+
+    Groups 1 and 3 of `match` are the two kinds.
+    """
     left, right = units_of_kind(problem, match[1]), units_of_kind(problem, match[3])
     order = {
         "after": lambda i, j: problem.precedes(j, i),
@@ -207,11 +221,13 @@ def _order_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
 
 @_rule("(?:at least )?an? KIND")
 def _exists_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: some move or publication has the kind in group 1 of `match`."""
     return z3.Or(*(has_kind for _, has_kind in units_of_kind(problem, match[1])))
 
 
 @_rule("everything (?P<how>concurrent|in a row)")
 def _all_pairs_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: all pairs of moves and publications are concurrent, or all ordered."""
     return z3.And(*(_pair_constraint(problem, i, j, f" {match['how']}") for i, j in problem.order))
 
 
@@ -219,7 +235,10 @@ def _all_pairs_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3
 
 
 def _any_moving_broker(problem: ScenarioEncoding, predicate: Callable[[int], bool]) -> z3.BoolRef:
-    """Return the formula: some broker that satisfies `predicate` migrates or merges."""
+    """Return the formula: some broker that satisfies `predicate` migrates or merges.
+
+    `predicate` takes the broker's index, which is item 1 of an action (kind, subject, target).
+    """
     return z3.Or(
         *(
             problem.move_matches(k, lambda action: _is_broker_move(action) and predicate(action[1]))
@@ -229,6 +248,7 @@ def _any_moving_broker(problem: ScenarioEncoding, predicate: Callable[[int], boo
 
 
 def _is_broker_move(action: Action) -> bool:
+    """Return whether a (kind, subject, target) action is a migration or a merge."""
     return action[0] in (MIGRATE, MERGE)
 
 
@@ -252,6 +272,7 @@ def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRe
 
     def predicate(b: int) -> bool:
         if match["how"] == "is next to the leader":
+            # A leader's parent is NONE.
             return problem.parents[b] != NONE and problem.parents[problem.parents[b]] == NONE
         return (len(problem.branch(b)) > 1) == (match["how"] == "has a child")
 
@@ -260,6 +281,10 @@ def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRe
 
 @_rule("the same broker moves twice")
 def _broker_moves_twice(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
+    """Return the formula: two moves are migrations or merges of the same broker.
+
+    An action is a tuple (kind, moving broker, target).
+    """
     brokers = range(problem.size.brokers)
     pairs = [*combinations(range(problem.size.moves), 2)]
 
@@ -336,7 +361,11 @@ def _clients_colocated(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Bo
 
 @_rule("(?:the |a )?subscriber returns")
 def _subscriber_returns(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    """Return the formula: some subscriber moves to its initial broker."""
+    """Return the formula: some subscriber moves to its initial broker.
+
+    A client move is the action (kind, subscriber, destination broker). `at` is true if the
+    subscriber starts at `broker`.
+    """
     return z3.Or(
         *(
             z3.And(at, literal)

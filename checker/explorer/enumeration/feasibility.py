@@ -58,6 +58,9 @@ def all_moves_fire(scenario: Scenario) -> bool:
 
 
 def _successors(scenario: Scenario, state: TopologyState) -> Iterator[TopologyState]:
+    """Yield the states after each pending reversal of a next hop ("turn"), and after each enabled
+    move whose predecessors have fired.
+    """
     for b in state.overlay.next_turns():
         yield replace(state, overlay=state.overlay.after_turn(b))
     for move in scenario.moves:
@@ -73,6 +76,8 @@ def _apply_move(
     """Return the state after `move`, or None if it is disabled.
 
     The guards mirror those of the environment and overlay steps in `model/pubsub/`.
+
+    The overlay is the forest of brokers. `b` is the acting broker and `to` the destination.
     """
     overlay = state.overlay
     b = BrokerId(move.broker or "")
@@ -106,12 +111,15 @@ def _apply_move(
             )
         case "migrate":
             old = overlay.follows(b)
+            # A broker cannot migrate to its current parent, or into its own subtree.
             if old == to or to in overlay.branch(b):
                 return None
             if old is not None:
                 overlay = overlay.without_link(b, old)
             return replace(state, overlay=overlay.after_migration(b, to))
         case "merge":
+            # A merge joins two different trees, neither of which is still reversing next hops after
+            # an earlier merge. `turning` holds the paths along which that is pending.
             if to in overlay.component(b) or any(
                 path[0] in (*overlay.component(b), *overlay.component(to))
                 for path in overlay.turning

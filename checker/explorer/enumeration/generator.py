@@ -73,7 +73,11 @@ def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool
 
 
 def overlays(brokers: int, components: int = 1, rooted: bool = True) -> Iterator[Parents]:
-    """Yield one forest of brokers per isomorphism class. `rooted` distinguishes the leaders."""
+    """Yield one forest of brokers per isomorphism class. `rooted` distinguishes the leaders.
+
+    A forest gives each broker's parent by index, or NONE for a leader. The first `components`
+    brokers are the leaders, one per tree.
+    """
     solver = new_solver(FINITE_DOMAIN_LOGIC, QUERY_TIMEOUT)
     parent = [
         add_choice(solver, f"parent{b}", [NONE] if b < components else range(b))
@@ -94,7 +98,11 @@ def overlays(brokers: int, components: int = 1, rooted: bool = True) -> Iterator
 
 
 def heartbeat_overlays(brokers: int, components: int = 1) -> Iterator[tuple[Parents, Radio]]:
-    """Yield every radio graph with each of its spanning forests, rooted at the lowest brokers."""
+    """Yield every radio graph with each of its spanning forests, rooted at the lowest brokers.
+
+    Each result is (parent of each broker or NONE, pairs of brokers in radio range). Only graphs
+    with exactly `components` connected components count.
+    """
     import networkx as nx  # slow to import, and seldom needed
 
     pairs = [*combinations(range(brokers), 2)]
@@ -117,7 +125,11 @@ def heartbeat_overlays(brokers: int, components: int = 1) -> Iterator[tuple[Pare
 def _solutions(
     solver: z3.Solver, choices: Sequence[Choice], assumptions: tuple[z3.BoolRef, ...] = ()
 ) -> Iterator[tuple[Any, ...]]:
-    """Yield every satisfiable assignment of values to `choices`, depth-first."""
+    """Yield every satisfiable assignment of values to `choices`, depth-first.
+
+    A choice maps each possible value to the literal that selects it. `assumptions` are the literals
+    of the choices already made.
+    """
     if not choices:
         yield ()
         return
@@ -129,7 +141,13 @@ def _solutions(
 
 @dataclass(frozen=True)
 class ScenarioEncoding:
-    """The SAT encoding of all scenarios of one size on one overlay."""
+    """The SAT encoding of all scenarios of one size on one overlay.
+
+    The overlay is a forest of brokers: `parents` gives each broker's parent, or NONE for a leader.
+    A choice maps each possible value to a Z3 literal, exactly one of which is true. A move is an
+    environment action (kind, subject, target). A placement assigns brokers and filters to the
+    clients and events.
+    """
 
     bounds: EnumerationBounds
     size: ScenarioSize
@@ -263,6 +281,7 @@ class ScenarioEncoding:
                 )
             )
 
+        # With heartbeats, a radio link must be up before it can go down, and the reverse.
         if self.radio is not None:
             pair = {x, y}
             if kind == LINK_DOWN and (x, y) not in self.radio:
@@ -276,12 +295,15 @@ class ScenarioEncoding:
                 )
             return None
         overlay = (LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
+        # A link that does not exist initially must be created first.
         if kind == LINK_DOWN and self.parents[x] != y and self.parents[y] != x:
             return enabled_by(
                 lambda other: other[0] in (MIGRATE, MERGE) and {other[1], other[2]} == {x, y}
             )
+        # x cannot migrate to its parent or into its own subtree until the overlay changes.
         if kind == MIGRATE and (self.parents[x] == y or y in self.branch(x)):
             return enabled_by(lambda other: other[0] in overlay)
+        # Brokers of one tree must be separated before they can merge.
         if kind == MERGE and self.are_connected(x, y):
             return enabled_by(lambda other: other[0] in (LINK_DOWN, DURABLE, VOLATILE))
         return None
@@ -289,11 +311,15 @@ class ScenarioEncoding:
     # ---- solutions -------------------------------------------------------------------------------
 
     def candidates(self) -> Iterator[Candidate]:
-        """Yield the canonical candidates that satisfy the constraints and can fire all moves."""
+        """Yield the canonical candidates that satisfy the constraints and can fire all moves.
+
+        A candidate is canonical if no renaming makes it lexicographically smaller.
+        """
         choices = [*self.subscribers, *self.publishers, *self.events]
         self.add_constraints()
         for placement in _solutions(self.solver, choices):
             candidate = self.candidate(placement)
+            # The renamings that preserve the placement, or None if it is not canonical.
             symmetries = stabiliser(candidate, self.bounds.rooted)
             if symmetries is not None:
                 yield from self.completions(
@@ -320,12 +346,18 @@ class ScenarioEncoding:
     def completions(
         self, candidate: Candidate, assumptions: list[z3.BoolRef], symmetries: tuple[Renaming, ...]
     ) -> Iterator[Candidate]:
-        """Yield the canonical, feasible extensions of a placement with moves and their order."""
+        """Yield the canonical, feasible extensions of a placement with moves and their order.
+
+        `assumptions` are the literals that select the placement of `candidate`, and `symmetries`
+        the renamings that preserve it. An extension is canonical if none of them makes it
+        lexicographically smaller, and feasible if some execution fires all its moves.
+        """
         moves = self.moves
         ordering = [*self.order.values()]
         pairs = [*self.order]
         for values in _solutions(self.solver, [*moves, *ordering], tuple(assumptions)):
             order = zip(pairs, values[len(moves) :], strict=True)
+            # The direction is 1 if i is first, -1 if j is, and 0 if they are concurrent.
             before = tuple(
                 (i, j) if direction > 0 else (j, i) for (i, j), direction in order if direction
             )
@@ -392,7 +424,11 @@ def estimate(
     seed: int = 0,
     limit: float = inf,
 ) -> float:
-    """Estimate the number of candidates before symmetry reduction; stop once it exceeds `limit`."""
+    """Estimate the number of candidates before symmetry reduction; stop once it exceeds `limit`.
+
+    Each combination of a size and a broker topology contributes the mean of `probes` random
+    estimates.
+    """
     total = 0.0
     random = Random(seed)
     for problem in encodings(bounds, constraints):

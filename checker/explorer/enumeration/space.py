@@ -183,7 +183,11 @@ def renamed_action(
     subscribers: tuple[int, ...],
     publishers: tuple[int, ...],
 ) -> Action:
-    """Apply a renaming of brokers and clients to a move. The ends of a link are sorted."""
+    """Apply a renaming of brokers and clients to a move. The ends of a link are sorted.
+
+    Each renaming maps an old index to a new one. The action is (kind, subject, target), and a crash
+    has the target NONE.
+    """
     kind, x, y = action
     if kind in (CLIENT_MOVE, PUBLISHER_MOVE):
         return kind, (subscribers if kind == CLIENT_MOVE else publishers)[x], brokers[y]
@@ -234,7 +238,12 @@ def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | Non
 
 
 def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool:
-    """Return whether the moves and their order are lexicographically least under `symmetries`."""
+    """Return whether the moves and their order are lexicographically least under `symmetries`.
+
+    Each symmetry is a renaming, by index, that preserves the placement of clients and events.
+    `candidate.before` holds the (earlier, later) pairs of the order, in which publications are
+    numbered after the moves.
+    """
     moves = range(len(candidate.moves))
     order = sorted(candidate.before)
     for brokers, subscribers, publishers, _, events in symmetries:
@@ -255,7 +264,10 @@ def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool
 
 
 def _sorting_permutations(moves: list[Action], ranked: list[Action]) -> Iterator[tuple[int, ...]]:
-    """Yield each permutation that sorts `moves`; equal moves allow more than one."""
+    """Yield each permutation that sorts `moves`; equal moves allow more than one.
+
+    `ranked` is the sorted list. A permutation gives each move's position in it.
+    """
     for ranks in permutations(range(len(moves))):
         if all(ranked[rank] == move for rank, move in zip(ranks, moves, strict=True)):
             yield ranks
@@ -277,6 +289,8 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
     from roamcheck.spec.filters import parse_filter
 
     brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
+    # The scenario moves for each element of the order: first the actions, then the publications.
+    # Moving a client takes two, so a successor waits for the last.
     units = [_scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
         (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
@@ -328,6 +342,9 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
 def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[ScenarioMove, ...]:
     """Convert an index-encoded action to scenario moves. Moving a client takes two: detach and
     attach.
+
+    `action` is (kind, subject, target), `number` its index among the moves, and `brokers` the names
+    by index.
     """
     from roamcheck.model.scenario import ScenarioMove
 
@@ -359,7 +376,10 @@ def is_feasible(candidate: Candidate) -> bool:
 
 
 def actions(size: ScenarioSize, kinds: tuple[int, ...]) -> tuple[Action, ...]:
-    """Return all moves of the given kinds, sorted, whether or not they can fire."""
+    """Return all moves of the given kinds, sorted, whether or not they can fire.
+
+    A move is (kind, subject, target), with clients and brokers as indices. A crash has no target.
+    """
     brokers = range(size.brokers)
     result = []
     for kind in kinds:

@@ -88,7 +88,11 @@ class StepPattern:
 
 @dataclass(frozen=True, slots=True)
 class InFlight:
-    """The condition that a matching message is in flight when a matching step fires."""
+    """The condition that a matching message is in flight when a matching step fires.
+
+    `kind`, `sender`, `subscriber` and `channel`, a (sender, receiver) pair, describe the message;
+    None matches anything. `when` describes the step.
+    """
 
     kind: str
     sender: str | None
@@ -134,7 +138,11 @@ class InFlight:
         head: SlotItem | None,
         values: dict[Slot, Value],
     ) -> MonitorState:
-        """Return the monitor's state after the step: `REACHED` if the condition is met."""
+        """Return the monitor's state after the step: `REACHED` if the condition is met.
+
+        Otherwise the state stays `memory`. `head` is the message that the step consumes. `values`
+        holds the broker topology and the channels before the step, without that message.
+        """
         broken = broken_links(step, cast(Overlay, values[world.overlay]))
         if self.when.link is not None and link(*map(BrokerId, self.when.link)) not in broken:
             return memory
@@ -165,7 +173,10 @@ class InFlight:
 
 @dataclass(frozen=True, slots=True)
 class SameTimestamp:
-    """The condition that two kinds of message with equal subscriber and t reach one broker."""
+    """The condition that two kinds of message with equal subscriber and t reach one broker.
+
+    t is the subscriber's sequence number.
+    """
 
     kinds: tuple[str, str]
     subscriber: str
@@ -188,7 +199,11 @@ class SameTimestamp:
         head: SlotItem | None,
         values: dict[Slot, Value],
     ) -> MonitorState:
-        """Return the monitor's state after the step: `REACHED` if the condition is met."""
+        """Return the monitor's state after the step: `REACHED` if the condition is met.
+
+        `memory` is the set of (broker, message kind, t) deliveries so far, and `head` the message
+        that `step` delivers.
+        """
         message = cast(Message, head)
         broker = dict(step.arguments)["to"]
         numbers = (
@@ -326,6 +341,7 @@ def parse_condition(text: str, world: World) -> Condition:
 
 
 def _parse_event(text: str, phrase: str) -> StepPattern:
+    """Parse `phrase`, the part of the condition `text` after "when". Raises ReachConditionError."""
     for pattern, build in _WHEN:
         if match := pattern.fullmatch(phrase):
             return build(match)
@@ -335,7 +351,11 @@ def _parse_event(text: str, phrase: str) -> StepPattern:
 
 
 def _validate_names(world: World, text: str, names: dict[str | None, str]) -> None:
-    """Check that the scenario has each name in its role. Raises ReachConditionError."""
+    """Check that the scenario has each name in its role. Raises ReachConditionError.
+
+    `names` maps a name to its role, such as "broker". The key None stands for omitted parts of the
+    condition `text`.
+    """
     events = [event.name for event in world.scenario.events]
     known: dict[str, list[str]] = {
         "broker": [*world.broker],
@@ -376,7 +396,11 @@ def steps_until_reached(
 def advance_monitor(
     world: World, goal: Condition, memory: MonitorState, step: Step, state: State
 ) -> MonitorState:
-    """Return the monitor's state after `step` fires in `state`."""
+    """Return the monitor's state after `step` fires in `state`.
+
+    The monitor is an automaton that watches for `goal`, and `memory` is its current state. It sees
+    the message that the step dequeues from the slot `takes`, and the channels without that message.
+    """
     slots = goal.observed_slots(world, step)
     takes = step.footprint.takes
     if slots is None:
@@ -419,7 +443,12 @@ def with_monitor(world: World, model: Model, goal: Condition) -> Model:
 
 
 def _monitored_step(world: World, goal: Condition, monitor_slot: Slot, step: Step) -> Step:
-    """Wrap a step so that it also advances the monitor."""
+    """Wrap a step so that it also advances the monitor.
+
+    The monitor watches for `goal` and keeps its state in `monitor_slot`. The wrapped step also
+    reads the slots that the monitor observes. `footprint.takes` is the channel from which the step
+    dequeues.
+    """
     slots = goal.observed_slots(world, step)
     footprint = step.footprint
     if slots is None:

@@ -100,7 +100,12 @@ class InterleavingResult:
 
 
 class InterleavingSearch:
-    """The search for an execution of one model that meets one goal."""
+    """The search for an execution of one model that meets one goal.
+
+    It records concrete runs (seeds), and asks Z3 for a reordering of their events that meets the
+    goal. An event is one step of a run, identified by its index. For event e, `included[e]` says
+    whether the reordering contains it, and `position[e]` where.
+    """
 
     def __init__(self, world: World, model: Model, goal: Condition, seed: int = 0) -> None:
         self.world = world
@@ -108,8 +113,10 @@ class InterleavingSearch:
         self.goal = goal
         self.random = Random(seed)
         self.context = z3.Context()  # private, so that earlier queries cannot affect the result
+        # The slots that hold messages: channels, and messages on their way back to the sender.
         self.queue_slots = {*world.channel.values(), *world.returned.values()}
         self.runs: deque[Reorderings] = deque()  # solved in turn
+        # The step sequences of the runs already encoded.
         self.seen: set[tuple[int, ...]] = set()
 
     def search(
@@ -140,6 +147,7 @@ class InterleavingSearch:
                 return InterleavingResult(
                     replay.steps[: replay.reached], tried, replayed, exhausted=False
                 )
+            # The replay missed the goal. Rule out this ordering up to its first step that failed.
             common_length = sum(takewhile(bool, map(eq, replay.steps, steps)))
             self.block_prefix(reorderings, order[: common_length + 1])
             self.add_seed(replay)
@@ -216,7 +224,11 @@ class InterleavingSearch:
         state: State,
         successor: State,
     ) -> None:
-        """Append an event to the run, with the messages that it consumed, sent and dropped."""
+        """Append an event to the run, with the messages that it consumed, sent and dropped.
+
+        The event is step number `index` of the model, from `state` to `successor`. `queues` holds
+        the messages in flight on each channel as indices into `run.sent`, and is updated.
+        """
         number = len(run.events)
         footprint = footprint_in_state(self.model, self.model.steps[index], state)
         assert isinstance(footprint, Footprint)
@@ -276,6 +288,7 @@ class InterleavingSearch:
         for message, other in self.same_channel_pairs(run):
             solver.add(*self.fifo_constraints(reorderings, message, other))
         alternatives = [*self.goal_formulas(reorderings)]
+        # Without any, no reordering of this run can meet the goal.
         if alternatives:
             solver.add(z3.Or(*alternatives))
             self.runs.append(reorderings)
@@ -308,7 +321,11 @@ class InterleavingSearch:
     def fifo_constraints(
         self, reorderings: Reorderings, earlier: SentMessage, later: SentMessage
     ) -> Iterator[z3.BoolRef]:
-        """Yield constraints that two messages leave their channel in the order they are sent."""
+        """Yield constraints that two messages leave their channel in the order they are sent.
+
+        `sent_by` and `removed_by` are events. They are None for a message that was in flight
+        initially, or that still is at the end.
+        """
         _, _, included, position = reorderings
         if (
             earlier.removed_by is None
@@ -336,6 +353,8 @@ class InterleavingSearch:
             yield from self.same_timestamp_formulas(reorderings, goal)
             return
         channels = {self.world.channel[channel]: channel for channel in goal.channels(self.world)}
+        # Pair each event that can trigger the goal with each matching message. The message must be
+        # sent before that event, and not be removed before it.
         for e, event in enumerate(run.events):
             step = self.model.steps[event.step]
             if not goal.when.matches(step) or (
@@ -371,6 +390,9 @@ class InterleavingSearch:
         """Return whether the event can take down the goal's link.
 
         This over-approximates, because the link that a migration leaves depends on the order.
+
+        The goal may name a link, or require that the link of `channel`, which carries its message,
+        goes down. If it does neither, the result is True.
         """
         step = self.model.steps[event.step]
         links = [
@@ -446,6 +468,8 @@ class InterleavingSearch:
     def block_prefix(self, reorderings: Reorderings, order: list[int]) -> None:
         """Block every ordering that starts with `order`, up to swaps of independent events."""
         run, solver, included, position = reorderings
+        # An ordering must omit one of these events, swap two that touch a common slot, or put
+        # another event before the last of them.
         differs: list[z3.BoolRef] = [z3.Not(included[e]) for e in order]
         for i, e in enumerate(order):
             differs += [

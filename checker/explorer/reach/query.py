@@ -59,6 +59,9 @@ def reach(
 
     Tries Z3-guided reordering first, then explores up to `max_states` states exhaustively. Raises
     ReachConditionError or KeyboardInterrupt.
+
+    Z3 proposes at most `solutions` orderings of randomly sampled executions, or fewer if `stop()`
+    becomes true. `observe` receives the progress of the exhaustive search.
     """
     world = config.world()
     goal = parse_condition(text, world)

@@ -105,6 +105,8 @@ def guided(
     Each round ends at the first violation of a property that has not failed yet. Failing examples
     are stored under `database` and tried first next time. Each round has its own subfolder, because
     a later round would delete them as examples that no longer fail.
+
+    With `targets`, Hypothesis steers towards runs that maximize the model's measures.
     """
     previous_runs = -1
     round_number = 0
@@ -120,7 +122,11 @@ def guided(
 def run_round(
     sampler: Sampler, round_seed: int, targets: bool, database: SearchDatabase | None
 ) -> None:
-    """Run one Hypothesis test against the properties that have not failed yet."""
+    """Run one Hypothesis test against the properties that have not failed yet.
+
+    With `targets`, Hypothesis steers towards runs that maximize the model's measures. `database`
+    stores the failing examples.
+    """
     names = [measure.name for measure in sampler.measures] if targets else []
     interrupts = InterruptRelay()
 
@@ -159,6 +165,7 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
     @st.composite
     def run(draw: st.DrawFn) -> Run:
         initial = draw_item(draw, range(len(sampler.model.initial_states)))
+        # For each step, the group whose random weight it shares during this run.
         groups = weight_groups(sampler.model, partial(draw_item, draw))
         group_weights: dict[Hashable, int] = {}
         if sampler.model.declares_quiescence:  # stored examples of scenarios draw all weights first
@@ -176,6 +183,7 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
             return draw_weighted_index(draw, weights if any(weights) else [1] * len(choices))
 
         with interrupts.recording():
+            # True until one of this round's properties fails.
             if sampler.pending >= properties:
                 return sampler.sample(choose, initial)
             shorter = sampler.execute(choose, properties, initial)

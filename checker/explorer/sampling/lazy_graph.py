@@ -53,6 +53,9 @@ class LazyGraph(StateSpace[StateNode]):
     """The visited part of a model's state graph.
 
     Equal states share one `StateNode` until the cache is cleared.
+
+    A row is a state encoded as one integer per slot. A measure is a numeric function of the state
+    that guides the search.
     """
 
     def __init__(self, model: Model, measures: tuple[Measure, ...] = ()) -> None:
@@ -60,6 +63,7 @@ class LazyGraph(StateSpace[StateNode]):
         self.rows = MemoTables(model)
         self.measures = [memoize(measure.reads, measure.value) for measure in measures]
         self._memoized: dict[int, MemoizedFunction] = {}  # by id() of the predicate
+        # By property index and changed slots: the predicates that read one of those slots.
         self._affected: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
         self.nodes: dict[Row, StateNode] = {}
 
@@ -99,6 +103,7 @@ class LazyGraph(StateSpace[StateNode]):
                 if not is_handler_failure(self.model, cause):
                     raise
                 raise HandlerRaised(self.rows.current_step, cause) from cause
+            # A row of None marks a step that a guard prunes.
             node.successors = [
                 (step, self.node(row)) for step, row in transitions if row is not None
             ]
@@ -114,6 +119,7 @@ class LazyGraph(StateSpace[StateNode]):
         return not self.model.steps[step].needs_effect or target.row != node.row
 
     def enabled(self, node: StateNode) -> list[int]:
+        """Return the enabled steps by index. If a handler raises, ask the reference engine."""
         try:
             return [
                 step for step, target in self.successors(node) if self.is_step(node, step, target)
@@ -145,7 +151,11 @@ class LazyGraph(StateSpace[StateNode]):
         return self.first_violation(self.model.constraints, node.row) is None
 
     def choices(self, node: StateNode) -> list[tuple[int, StateNode]]:
-        """Return the transitions that an exhaustive search follows. Raises HandlerRaised."""
+        """Return the transitions that an exhaustive search follows. Raises HandlerRaised.
+
+        Unless the model defines its own quiescent states, as a scenario does, two kinds are
+        dropped: steps that need an effect and have none, and steps that leave the state constraint.
+        """
         if self.model.declares_quiescence:
             return self.successors(node)
         return [

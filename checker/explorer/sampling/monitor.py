@@ -35,12 +35,17 @@ class Finding(NamedTuple):
 
 
 class Monitor:
-    """Collects each property's first finding. Call `observe` for every state, then `finish`."""
+    """Collects each property's first finding. Call `observe` for every state, then `finish`.
+
+    A finding is a violation, or a reachability goal that was reached. A `leads_to` property
+    requires that whenever its premise holds, its goal holds then or later.
+    """
 
     def __init__(self, graph: LazyGraph) -> None:
         self.graph = graph
         self.length = -1  # steps so far; observing the initial state makes it 0
         self.findings: dict[str, Finding] = {}
+        # The names of the properties that were checked in at least one state.
         self.evaluated: set[str] = set()
         # Each (premise, goal) pair of a `leads_to`, as a property of its own.
         self.instances = [
@@ -62,6 +67,7 @@ class Monitor:
                 self.evaluated.add(prop.name)
                 if graph.first_violation(prop.predicates, node.row) is not None:
                     self.record_violation(prop, [node])
+        # Keep the state since which a premise has awaited its goal, unless `node` meets the goal.
         for index, prop in enumerate(self.instances):
             since = self.waiting.pop(index, node)
             if has_unmet_premise(graph, prop, [since, node], loop=1):
@@ -73,6 +79,7 @@ class Monitor:
         properties = graph.model.properties
         if all(prop.kind in INVARIANTS for prop in properties):
             return set()
+        # The steps that repeat forever in `last`, or None if the execution could still progress.
         cycle = () if graph.is_terminal(last) else final_cycle(graph, last)
         if cycle is None:
             return {prop.name for prop in properties} - self.evaluated
@@ -90,11 +97,16 @@ class Monitor:
     def record_violation(
         self, prop: Property, states: list[StateNode], cycle: tuple[int, ...] = ()
     ) -> None:
-        """Record a violation by an execution that visits `states` and stays in the last one."""
+        """Record a violation by an execution that visits `states` and stays in the last one.
+
+        `cycle` holds the steps that then repeat forever without changing the state. Nothing is
+        recorded if the property holds on that execution.
+        """
         stem = len(states) - 1
         steps = [0] * stem + [*cycle]  # only the steps of the cycle matter
         states = states + states[-1:] * len(cycle)
         violations = find_violations(self.graph, prop, steps, states, stem if cycle else None)
+        # A string is the reason why there is no violation.
         if not isinstance(violations, str):
             self.findings.setdefault(prop.name, Finding(self.length, violations[0], cycle))
 

@@ -26,6 +26,7 @@ def swarm(sampler: Sampler, seed: int) -> None:
     rng = Random(seed)
     while True:
         groups = weight_groups(sampler.model, rng.choice)
+        # A quarter of the groups get weight 0. The rest are log-uniform between 1/16 and 16.
         group_weights = {
             kind: 0.0 if rng.random() < 0.25 else 4.0 ** rng.uniform(-2, 2)
             for kind in dict.fromkeys(groups)
@@ -49,6 +50,7 @@ def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Seq
     Scenarios group steps by action. Most runs of a network weight each step separately, which
     makes single links and timers slow or fast; `choose` decides that for each run.
     """
+    # Only scenarios declare quiescence. Three in four runs of a network weight each step.
     if model.declares_quiescence or not choose((True, True, True, False)):
         return [step.action for step in model.steps]
     return range(len(model.steps))

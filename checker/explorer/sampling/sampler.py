@@ -39,6 +39,7 @@ class Run:
     def __init__(
         self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
     ) -> None:
+        """Start at initial state number `initial`, checking only `property_indices`."""
         self.graph = graph
         self.property_indices = property_indices
         self.initial = initial
@@ -52,6 +53,7 @@ class Run:
         self._liveness = [
             (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
         ]
+        # A run whose initial state violates the state constraint takes no steps.
         self._is_admitted = graph.is_within(self.node)
         if self._is_admitted:
             self._check_last_state()
@@ -103,6 +105,7 @@ class Run:
         for property_index, violation in self.graph.violations(node, predecessor).items():
             if property_index in self.property_indices:
                 self.violations[property_index] = violation, None
+        # Cycles are considered only once the budget of moves and faults is spent.
         if not self._liveness or not node.is_budget_spent or self.violations:
             return
         first_visit = self._first_visit.setdefault(node, len(self.steps))
@@ -112,11 +115,15 @@ class Run:
                 # Try the longest cycle through this state, and the shortest.
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
+                    # A string is the reason why there is no violation.
                     if not isinstance(violations, str):
                         self.violations.setdefault(index, (violations[0], start))
 
     def _previous_visit(self, first: int | None) -> int | None:
-        """Return where the shortest cycle through the last state starts."""
+        """Return where the shortest cycle through the last state starts.
+
+        `first` is the position of the first visit to that state, or None if there is no cycle.
+        """
         if first is None:
             return None
         return max(i for i in range(first, len(self.steps)) if self.nodes[i] is self.node)
@@ -166,6 +173,11 @@ class Sampler:
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
     ) -> None:
+        """Allow `examples` runs of at most `max_steps` steps each, within `seconds` in total.
+
+        `measures` are numeric functions of the state that a strategy may maximize. `observe`
+        receives progress reports.
+        """
         self.model = model
         self.graph = LazyGraph(model, measures)
         self.measures = measures
@@ -189,7 +201,12 @@ class Sampler:
         return monotonic() - self.start_time
 
     def sample(self, choose: Callable[[Choices], int], initial: int = 0) -> Run:
-        """Execute, count and record one run whose steps `choose` selects. Raises StopSampling."""
+        """Execute, count and record one run whose steps `choose` selects. Raises StopSampling.
+
+        `choose` receives the enabled (step, target) pairs and returns a position in that list.
+        `initial` is the index of the initial state.
+        """
+        # Stop once every declared property has a trace, unless all are reachability goals.
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if self.run_count >= self.examples or not remaining:
             raise StopSampling

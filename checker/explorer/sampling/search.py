@@ -37,7 +37,11 @@ def search_system(
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None = None,
 ) -> Result:
-    """Sample executions of the system. After Ctrl-C, the result holds what was found so far."""
+    """Sample executions of the system. After Ctrl-C, the result holds what was found so far.
+
+    If `options.compare` is set, a breadth-first search of up to that many states then determines
+    whether each trace is a shortest one.
+    """
     options.validate()
     builder = system.builder()
     if system.why_not_applicable() is not None:
@@ -65,7 +69,11 @@ def search_model(
     start_time: float,
     model: Model,
 ) -> Result:
-    """Sample one build of the system's model, and shrink the counterexamples."""
+    """Sample one build of the system's model, and shrink the counterexamples.
+
+    The model is built again when a step reveals behaviour that it lacks. `start_time` is the
+    `monotonic()` time at which the first attempt began.
+    """
     sampler = Sampler(
         model,
         measures=builder.measures(),

@@ -58,7 +58,12 @@ class _StopShrinking(Exception):
 
 
 class _Shrinker:
-    """Holds the shortest failing run so far. Each pass returns whether it shortened that run."""
+    """Holds the shortest failing run so far. Each pass returns whether it shortened that run.
+
+    A run fails if it violates the property with index `property_index`. `step_budget` is the number
+    of steps that may still be executed, and `bfs_budget` the number of states that may still be
+    expanded.
+    """
 
     def __init__(
         self, graph: LazyGraph, property_index: int, counterexample: Counterexample, bfs_budget: int
@@ -192,6 +197,7 @@ class _Shrinker:
     def _shortcut_from(self, position: int) -> bool:
         """Try replacing the steps from `position` on by the shortest path to a violation."""
         start = self.best.nodes[position]
+        # The new suffix must be at least one step shorter than the current one.
         limit = len(self.best.steps) - position - 1
         parents: dict[StateNode, tuple[StateNode, int] | None] = {start: None}
         layer = [start]
@@ -229,6 +235,7 @@ class _Shrinker:
 
 
 def _path_to(parents: dict[StateNode, tuple[StateNode, int] | None], node: StateNode) -> list[int]:
+    """Return the steps from the root to `node`. `parents` maps a node to (predecessor, step)."""
     steps = []
     while (edge := parents[node]) is not None:
         node, step = edge

@@ -70,6 +70,7 @@ class CauseFinder:
         """Return the source lines that the step executes in this state."""
         step_key = config.protocol, config.readings, config.assume, step.action, step.arguments
         context = step_input(step, state)
+        # A step depends only on the message that it consumes and the slots that it reads.
         key = (*step_key, context.head, *context.values())
         lines = self.cache.get(key)
         if lines is None:

@@ -109,7 +109,12 @@ def _run_instrumenter(module: str, text: str) -> _GuardInstrumenter:
 
 
 class _GuardInstrumenter(ast.NodeTransformer):
-    """Wraps each condition on a tagged line in a call to the recorder."""
+    """Wraps each condition on a tagged line in a call to the recorder.
+
+    A tag is a comment that cites a line of the paper's pseudocode; `tags` holds the citations by
+    source line. `guards` collects the wrapped conditions, and `function` names the function being
+    visited.
+    """
 
     tree: ast.Module
 
@@ -136,6 +141,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
         lines = [
             line for line in self.tags if node.lineno <= line <= (node.end_lineno or node.lineno)
         ]
+        # The where-clause is the first tagged line, unless the `def` itself carries the tag.
         self.where_clause_line = lines[0] if lines and lines[0] != node.lineno else None
         return self.generic_visit(node)
 

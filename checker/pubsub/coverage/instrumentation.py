@@ -63,7 +63,12 @@ class Recompiled(dict[str, ModuleType]):
 def recompile(
     transform: Transform, extra_builtins: Mapping[str, object] | None = None
 ) -> dict[str, ModuleType]:
-    """Return a transformed copy of every algorithm module, for `ScenarioConfig.model`."""
+    """Return a transformed copy of every algorithm module, for `ScenarioConfig.model`.
+
+    `transform` maps a module's name and source to the source or syntax tree to run.
+    `extra_builtins` are names that the copies can use without an import. The copies import each
+    other, not the originals.
+    """
     copies = Recompiled(transform, extra_builtins)
     scope = {**vars(builtins), **(extra_builtins or {}), "__import__": _importer(copies)}
     for name, original in ALGORITHMS.items():
@@ -125,6 +130,7 @@ def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., ModuleType]:
 
 def reachable_functions(protocol: Protocol) -> frozenset[Function]:
     """Return the algorithm functions that the protocol can call, directly or indirectly."""
+    # Each has the form "module.function".
     entry_points = [
         *protocol.handlers.values(),
         *(path for path in (protocol.migrate, protocol.on_link_down, protocol.returned) if path),
@@ -209,6 +215,8 @@ def tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
     for line, text in enumerate(source(module).splitlines(), 1):
         if tag := _TAG.search(text):
             transcribed = transcribed_ranges(module)
+            # Groups 1 and 2 are the first and last line in the original paper. Group 3 names the
+            # journal version, if the tag cites it, and groups 4 and 5 are its lines.
             printed = [_subrange(transcribed[0], tag[1], tag[2])]
             if tag[3]:
                 journal = next(span for span in transcribed if span.paper == tag[3])

@@ -65,7 +65,11 @@ def _instrumented(module: str, text: str) -> ast.Module:
 
 
 class _LineInstrumenter(ast.NodeTransformer):
-    """Inserts a recorder call before each tagged statement and in each tagged function."""
+    """Inserts a recorder call before each tagged statement and in each tagged function.
+
+    A tag is a comment that cites a line of the paper's pseudocode; `tags` holds the numbers of the
+    source lines that have one.
+    """
 
     def __init__(self, module: str) -> None:
         self.module = module

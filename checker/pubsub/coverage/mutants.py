@@ -158,7 +158,11 @@ def mutated_source(mutant: Mutant, text: str | None = None) -> str:
 
 
 def lines_of(mutant: Mutant) -> list[int]:
-    """Return the source line numbers that `mutant.line` refers to."""
+    """Return the source line numbers that `mutant.line` refers to.
+
+    That is either the number of a pseudocode line, which comments in the source cite, or the name
+    of a function. `printed[0]` is a source line's citation of the original paper.
+    """
     if mutant.line.isdigit():
         return [
             number
@@ -243,7 +247,11 @@ def unmutated(
 
 
 def is_killed(mutant: Mutant, kill: Kill) -> bool:
-    """Return whether the kill's property holds without the mutant and is violated with it."""
+    """Return whether the kill's property holds without the mutant and is violated with it.
+
+    A kill names a scenario, its settings and a property. The property STEP_FAILED means that the
+    mutant makes a step raise.
+    """
     baseline = unmutated(kill.scenario, kill.protocol, kill.readings, kill.world)
     if (
         baseline is None
@@ -266,7 +274,12 @@ def violated(
     world: str = "ideal",
     max_states: int = MAX_STATES,
 ) -> tuple[str, ...]:
-    """Return the properties that the mutant violates first, or (STEP_FAILED,)."""
+    """Return the properties that the mutant violates first, or (STEP_FAILED,).
+
+    The search of the bundled `scenario` checks `properties`, and stops at the first violation or
+    after `max_states` states. STEP_FAILED means that a step raised. `readings` names the
+    interpretations of ambiguous pseudocode, and `world` a preset of network assumptions.
+    """
     if not properties:
         return ()
     config = bundled_config(scenario, protocol, readings, world, properties)
@@ -288,6 +301,7 @@ def find_kill(mutant: Mutant) -> Kill | None:
     for previous_limit, limit in pairwise((0, *KILL_SEARCH_LIMITS)):
         for scenario, protocol, readings in _kill_candidates(mutant):
             baseline = unmutated(scenario, protocol, readings, max_states=limit)
+            # Skip what cannot run, is too large for this round, or was tried in an earlier one.
             if baseline is None or not baseline.complete or baseline.states <= previous_limit:
                 continue
             violations = violated(

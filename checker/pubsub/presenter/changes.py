@@ -51,6 +51,9 @@ def format_timestamp(value: Timestamp) -> str:
 def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
     """Yield a broker's changes in the papers' notation, such as N for its neighbours and C for its
     local subscribers.
+
+    R is the routing table, whose entries are (filter, next hop, subscriber). T(s) is the timestamp
+    of subscriber s, and Q(s) the events queued for it.
     """
     yield from _diff_members("N", old.neighbours, new.neighbours)
     yield from _diff_members("C", old.subscribers, new.subscribers)
@@ -130,7 +133,12 @@ def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
 
 
 def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
-    """Yield the changes to the broker tree: links, lost heartbeats, next hops and leaders."""
+    """Yield the changes to the broker tree: links, lost heartbeats, next hops and leaders.
+
+    `air` holds the heartbeats in flight on each channel. `tops` are brokers that lead a part that
+    has broken off. `turning` holds the paths whose next hops have yet to reverse; the first broker
+    of each is done.
+    """
     has_heartbeats = isinstance(new, HeartbeatOverlay)  # brokers then choose their links
     for u, v in old.links:
         if (u, v) not in new.links:

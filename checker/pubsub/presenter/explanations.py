@@ -57,13 +57,17 @@ def violation_subject(trace: Trace) -> str:
     if trace.loop_start is not None:
         cycle = (step.message for step in trace.steps[trace.loop_start :])
         return next((str(getattr(m, "event", "")) for m in cycle if m is not None), "")
+    # A violation of publisher order concerns the event that was received last.
     if "published" in values:
         return values["received"].split(", ")[-1]
     return values.get("event") or values.get("subscriber", "")
 
 
 def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
-    """Explain a lasso by the message that circulates in its cycle."""
+    """Explain a lasso by the message that circulates in its cycle.
+
+    A lasso is an execution whose steps after the first `loop` repeat forever.
+    """
     cycle = [m for m in evidence.messages if m.fate == DELIVERED and (m.ended_at or 0) > loop]
     receivers = " and ".join(sorted({m.receiver for m in cycle}))
     event = violation_subject(evidence.trace)
@@ -153,6 +157,7 @@ def explain_reordering(evidence: Evidence) -> Explanation:
 
 def explain_phantom(evidence: Evidence) -> Explanation:
     values = evidence.values
+    # A value that the violation lacks reads "?".
     reason = (
         f"It matches none of the filters of {values['subscriber']}: {values['asked for']}."
         if values["asked for"] != "?"
@@ -289,6 +294,7 @@ def explain_hop_cycle(evidence: Evidence) -> Explanation:
 def explain_unstable_tree(evidence: Evidence) -> Explanation:
     """Name a broker whose next hop changes in the last step of the trace."""
     step = evidence.trace.steps[-1]
+    # Slot 0 is the broker topology. Its `parents` are (broker, next hop) pairs.
     hops = (step.before[0].parents, step.after[0].parents)  # type: ignore[attr-defined]
     (b, old), (_, new) = next(pair for pair in zip(*hops, strict=True) if pair[0] != pair[1])
     return Explanation(

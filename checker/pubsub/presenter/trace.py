@@ -46,6 +46,8 @@ RECURRING_STATE = {
 
 @dataclass(frozen=True)
 class PubSubPresenter(Presenter):
+    """Words the traces of one scenario in the papers' notation."""
+
     config: ScenarioConfig
 
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
@@ -64,7 +66,9 @@ class PubSubPresenter(Presenter):
         return format_slot(value)
 
     def messages(self, trace: Trace) -> list[TrackedMessage]:
+        """Return every message and heartbeat of the trace with its fate, in sending order."""
         config = self.config
+        # Whether a failed link hands its event messages back to their sender.
         returns = KNOWN_PROTOCOLS[config.protocol].queues and config.assume.in_flight != "lost"
         messages = track_messages(
             trace.model,
@@ -75,6 +79,9 @@ class PubSubPresenter(Presenter):
         return sorted([*messages, *track_heartbeats(trace)], key=lambda message: message.sent_at)
 
     def participants(self, trace: Trace) -> list[str]:
+        """Return the nodes to show. If the trace has none, use the brokers of the topology in slot
+        0.
+        """
         overlay = trace.vectors[0][0]
         assert isinstance(overlay, Overlay)
         return super().participants(trace) or [broker for broker, _ in overlay.parents]
@@ -144,6 +151,7 @@ def _change_text(step: TraceStep, change: SlotChange) -> str | None:
     description = change.description
     if slot.startswith("in doubt "):
         return None
+    # A channel's slot is named "sender→receiver". Its changes are "+ message" and "− message".
     if "→" not in slot:  # not a channel
         # Neighbour changes are omitted, because the overlay's link changes repeat them.
         is_omitted = slot.startswith("fallen ") or description.startswith(("N + ", "N − "))
@@ -235,7 +243,11 @@ def headline(step: TraceStep) -> str:
 
 
 def heartbeat_of(step: TraceStep) -> Heartbeat:
-    """Return the heartbeat that a `hear`, `miss` or `delay` step consumes."""
+    """Return the heartbeat that a `hear`, `miss` or `delay` step consumes.
+
+    Slot 0 holds the overlay. Its `air` has the heartbeats in flight on each channel, oldest first,
+    and its `late` the delayed ones.
+    """
     overlay = step.before[0]
     arguments = dict(step.step.arguments)
     assert isinstance(overlay, HeartbeatOverlay)
@@ -253,6 +265,7 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
     in_flight: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     late: dict[Channel, list[TrackedMessage]] = defaultdict(list)
     for step in trace.steps:
+        # Slot 0 is the overlay. Its `air` holds the heartbeats in flight on each channel.
         overlay = step.after[0]
         arguments = dict(step.step.arguments)
         if not isinstance(overlay, HeartbeatOverlay):

@@ -25,6 +25,7 @@ MAX_COLUMNS = 100
 
 def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
+    # The sweep of a Python model is plotted by parameter value, that of scenarios by protocol.
     verdicts = summary.get("parameters", summary["verdicts"])
     rates = summary["rates"]
     figures = {"verdicts": lambda: plot_verdicts(verdicts)}
@@ -35,6 +36,8 @@ def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
 
 def group_label(row: Row) -> str:
     """Return the name of the group of jobs that a row of a summary describes."""
+    # A row covers one value of a parameter, one combination of parameters ("label"), or one
+    # protocol in a sweep of scenarios.
     if "parameter" in row:
         return plot_text(f"{row['parameter']}={row['value']}")
     names = ("label", "world") if "label" in row else ("protocol", "readings", "radio")
@@ -60,6 +63,7 @@ def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> 
             f"matplotlib is not installed: {install_hint('spark')}, or leave out --figures"
         ) from None
     matplotlib.use("agg")
+    # A fixed salt, and no date or version in the metadata, make the files reproducible.
     matplotlib.rcParams.update(
         {"svg.hashsalt": "roamcheck", "font.size": 8, "svg.fonttype": "none"}
     )
@@ -83,7 +87,11 @@ def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> 
 
 
 def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
-    """Return a heat map of the fraction of jobs that violate each property, by configuration."""
+    """Return a heat map of the fraction of jobs that violate each property, by configuration.
+
+    Each of `verdicts` has the counts for one property in one group of jobs. Properties are the rows
+    of the map, and groups are its columns.
+    """
     from matplotlib.figure import Figure
 
     groups = sorted({*map(group_label, verdicts)}, key=natural_order)
@@ -94,6 +102,7 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
     for row in verdicts:
         key = row["property"], group_label(row)
         violated[key] += row["violated"]
+        # A row for one value of a parameter counts "combinations" instead of "jobs".
         applicable[key] += row.get("combinations", row["jobs"]) - row["not_applicable"]
     table = [
         [violated[row, c] / applicable[row, c] if applicable[row, c] else nan for c in columns]

@@ -47,6 +47,8 @@ class Harness(Generic[N]):
         if isinstance(node, type):
             raise UsageError(f"expected a node, got a class; write Harness({node.__name__}())")
         self.name = name
+        # Calling a `Node` subclass returns a `Blueprint`, from which the mutable node is built. Any
+        # other node is immutable, and its handlers return its next state.
         self._subject = (
             ClassSubject(name, node, stubs)
             if isinstance(node, Blueprint)
@@ -87,6 +89,7 @@ class Harness(Generic[N]):
     def act(self, action: Any, *, choices: Iterable[Any] = ()) -> list[Any]:
         """Perform an application action. Raises UsageError unless `actions` lists it."""
         subject = self._subject
+        # Accept an action that equals an enabled one either as an object or in its frozen form.
         if action not in self.actions and subject.pack(action) not in subject.query("actions"):
             raise UsageError(
                 f"{self.name} does not offer {action!r}; its actions are {self.actions}"
@@ -125,29 +128,39 @@ class Harness(Generic[N]):
 
 
 class ClassSubject(LiveNode):
-    """A class node under test."""
+    """A mutable node under test: an instance of a `Node` subclass."""
 
     def __init__(self, name: str, blueprint: Blueprint, uses_stubs: bool) -> None:
+        """Build the node as the only one of a network. `blueprint` has its class and arguments.
+
+        With `uses_stubs`, the functions that the class replaces for checking are replaced here too.
+        """
         classes = ClassNodes(Network({name: blueprint}), merges_dicts=False)
         super().__init__(classes.define(name, blueprint), uses_stubs)
 
     def pack(self, message: Any) -> Any:
+        """Return the frozen form in which a message travels between nodes."""
         return self.definition.packer.pack(message)
 
     def has_handler(self, event: str) -> bool:
         return has_handler(self.definition.kind, event)
 
     def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
+        """Run a handler and return its sends; if it defers, undo its changes and return None.
+
+        `chooser` returns the index of the option to take at each nondeterministic choice.
+        """
         before = self.rewind_point()  # the test may have changed the node since the last call
         effects = self.handle(call, chooser)
         if effects is None:
             self.rewind(before, call)
             return None
+        # Requests to restart a timer are listed among the sends, but are not messages.
         return [send for send in effects.sends if not isinstance(send, ResetTimer)]
 
 
 class FrozenSubject:
-    """A frozen node under test."""
+    """An immutable node under test. Its handlers return its next state and its sends."""
 
     def __init__(self, name: str, node: Any) -> None:
         validate_network(Network({name: node}))
@@ -157,9 +170,11 @@ class FrozenSubject:
         return message
 
     def has_handler(self, event: str) -> bool:
+        # Every node can restart: without a handler, it returns to its initial state.
         return event == "restart" or method_of(self.node, event) is not None
 
     def query(self, name: str) -> Any:
+        """Return the node's "timers" or "actions", as `name` says; () if it has no such method."""
         query = call_timers if name == "timers" else call_actions
         return query(NodeState(self.node, frozenset())) if self.has_handler(name) else ()
 
@@ -179,7 +194,11 @@ class FrozenSubject:
 
 
 def next_choice(call: HandlerCall, remaining: deque[Any], options: Sequence[Any]) -> int:
-    """Return the index of the test's next choice. An invalid one stays, so it cannot be missed."""
+    """Take the test's next choice from `remaining`, and return its index in `options`.
+
+    Return 0 if none remains. An invalid choice raises UsageError and stays in `remaining`, so that
+    it is reported as unused even if the handler catches the error.
+    """
     if remaining and remaining[0] not in options:
         raise UsageError(f"{call}: the choice {remaining[0]!r} is not among {[*options]}")
     return options.index(remaining.popleft()) if remaining else 0
@@ -187,6 +206,7 @@ def next_choice(call: HandlerCall, remaining: deque[Any], options: Sequence[Any]
 
 def unpack_send(send: Any) -> Any:
     """Return a send with its frozen message turned back into an ordinary object."""
+    # A send is a (receiver, message) pair, a `Note` for monitors, or a request without a message.
     if isinstance(send, Note):
         return replace(send, word=unpack(send.word))
     return (send[0], unpack(send[1])) if isinstance(send, tuple) else send

@@ -282,6 +282,7 @@ class Seconds(click.ParamType[Span]):
     name = "span"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Span:
+        """Return the (low, high) bounds in seconds. A single duration is both bounds."""
         if isinstance(value, tuple):
             return value
         match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-(\d+(?:\.\d+)?))?(ms|s)", value)
@@ -336,6 +337,7 @@ def refuse_target(target: str, error: Exception, lines: report.JsonLines) -> Exi
     lines.add(
         {"scenario": None, "network": None, "name": target, "file": target, "error": str(error)}
     )
+    # Put the target before an error in the model, unless the message already starts with it.
     names_target = not isinstance(error, ModelError) or str(error).startswith(target)
     return refuse(error if names_target else UsageError(f"{target}: {error}"))
 

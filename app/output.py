@@ -58,6 +58,7 @@ class GuardedStream:
             raise self.error
 
     def _silence(self, error: OSError) -> None:
+        """Discard all further output. Record the error, and raise it unless `is_optional`."""
         # Python flushes the stream again at exit, which must not fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), self.stream.fileno())
         self.error = OutputError(error)

@@ -138,6 +138,7 @@ def progress(label: str) -> Iterator[Callable[[Progress], None]]:
     with status(label) as show:
 
         def observe(snapshot: Progress) -> None:
+            # While the engine compiles its kernels, `compiled` counts the finished functions.
             if snapshot.compiled is not None:
                 show(f"compiling the search kernels, {snapshot.compiled} functions done")
                 return
@@ -173,7 +174,12 @@ def counting(noun: str, expected: float) -> Iterator[Callable[[int], None]]:
 def print_enumeration_summary(
     totals: BatchSummary, complete: bool, seconds: float, paths: Mapping[Cause, Path]
 ) -> None:
-    """Print the violations per property, and the smallest scenario for each distinct cause."""
+    """Print the violations per property, and the smallest scenario for each distinct cause.
+
+    `totals` sums up the checks of the enumerated scenarios, and `complete` says whether those were
+    all of them. A required property is one that affects the exit code. `paths` has the saved trace
+    of each cause.
+    """
     from roamcheck.checker.pubsub.coverage.line_tags import describe
     from roamcheck.spec.properties import PROPERTIES
 
@@ -248,6 +254,7 @@ def property_table(
     is_coloured = supports_colour and not os.environ.get("NO_COLOR")
 
     def style(cell: str) -> str:
+        # A verdict may be followed by the length of its trace.
         colour = COLOURS.get(cell.rstrip("0123456789 "))
         return click.style(cell, fg=colour) if colour and is_coloured else cell
 

@@ -79,6 +79,7 @@ class SimulationResult:
         """The exit code of `roamcheck simulate`."""
         if self.interrupted:
             return ExitCode.INTERRUPTED
+        # A property counts if it is required or was selected by name. Goals never count.
         required = [
             seen
             for name, seen in self.properties.items()
@@ -138,6 +139,7 @@ class SimulationResult:
         return map(self.trace_of, self.executions)
 
     def trace_of(self, path: Execution | Counterexample, name: str | None = None) -> Trace:
+        """Replay `path` to build its trace. `name` is the property that it violates, if any."""
         with self.system.imports():
             return build_trace(
                 self.system, self.model, path, name, engine="simulator", seed=self.seed
@@ -216,10 +218,15 @@ def simulate_system(
     keep_runs: bool = False,
     progress: Callable[[int], None] | None = None,
 ) -> SimulationResult:
-    """Simulate `runs` runs, or as many as finish before an interrupt."""
+    """Simulate `runs` runs, or as many as finish before an interrupt.
+
+    `timing` gives the ranges of the random delays. With `keep_runs`, the result also stores the
+    steps of every run. `progress` receives the number of finished runs.
+    """
     require_integer("runs", runs or 0, 1)
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
+    # A single run needs no limit on queue lengths, which only keeps a search finite.
     builder = system.without_capacity().builder()
 
     def simulate_model(model: Model, layout: NodeLayout) -> SimulationResult:
@@ -256,6 +263,7 @@ def simulate_system(
         result.interrupted = result.runs < runs
         return result
 
+    # Compiles the model and calls the function, again if the model has to be rebuilt.
     result = builder.with_layout(simulate_model)
     result.warnings = tuple(builder.warnings(None, None))
     return result
@@ -268,11 +276,18 @@ def add_run(
     clocks: Scheduler,
     initial: int,
 ) -> Execution:
-    """Simulate one run and add it to the counts."""
+    """Simulate one run and add it to the counts.
+
+    The run walks `graph`, the lazily explored state graph, from the initial state with index
+    `initial`. `agenda` returns the events that are pending in a state. `clocks` gives them random
+    delays and picks the next step. The run ends when `clocks` says so, a handler raises, nothing
+    can change, or a step would leave the model's `within` constraint. The counts are in `result`.
+    Return the run's steps.
+    """
     node = graph.initial(initial)
-    monitor = Monitor(graph)
+    monitor = Monitor(graph)  # records the first violation of each property
     steps = list[int]()
-    times = [0.0]
+    times = [0.0]  # the simulated time after each number of steps
     monitor.observe(node)
     while (step := clocks.choose(agenda(node))) is not None:
         target = successor(graph, node, step)
@@ -289,12 +304,14 @@ def add_run(
         node = target
         if not len(steps) % STEPS_PER_INTERRUPT_CHECK:
             check_interrupt()
+    # `finish` returns the properties that the run left undecided.
     for name in monitor.finish(node):
         result.properties[name] = replace(result[name], undecided=result[name].undecided + 1)
     result.runs += 1
     result.steps += len(steps)
     for name, finding in monitor.findings.items():
         seen = result[name]
+        # Keep the first run that shows the finding, as its example.
         if not seen.runs:
             path = finding.path(initial, tuple(steps))
             seen = replace(seen, first_run=result.runs, first_time=times[finding.length], path=path)
@@ -304,6 +321,8 @@ def add_run(
 
 def successor(graph: LazyGraph, node: StateNode, step: int) -> StateNode | Exception:
     """Return the target of an enabled step, or the exception that its handler raises."""
+    # The graph caches all successors of a state together, which fails if any step raises. In that
+    # case, fire this step alone.
     with suppress(HandlerRaised):  # possibly by another step
         return dict(graph.successors(node))[step]
     try:

@@ -54,7 +54,12 @@ def as_seeds(seeds: int | Iterable[int]) -> range | tuple[int, ...]:
 def make_plan(
     target: Any, params: object, world: object, properties: Sequence[str], limits: JobLimits
 ) -> Plan:
-    """Return the plan for one Python model, or for any number of scenarios."""
+    """Return the plan for one Python model, or for any number of scenarios.
+
+    A plan lists the jobs of a sweep: one for each combination of the values in `params`. `world`
+    names one or more sets of network assumptions. `limits` bounds each job. The arguments come from
+    the user, and are validated here.
+    """
     if not isinstance(params, Mapping):
         raise UsageError(f"params must map names to lists of values, got {params!r}")
     worlds = [] if world is None else as_axis("world", world)
@@ -69,6 +74,7 @@ def make_plan(
         )
     axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **scenario_axes(params))
     sources = (source for item in targets for source in scenario_sources(item))
+    # Recorded with the results.
     asked = {**asdict(axes), **asdict(limits), "seeds": [*limits.seeds]}
     return plan_scenarios(sources, axes, limits, asked)
 
@@ -104,7 +110,11 @@ def sweep_to_frame(
     resume: bool,
     on_progress: ProgressCallback,
 ) -> DataFrame:
-    """Run the plan on the caller's session, and return the DataFrame of its rows."""
+    """Run the plan on the caller's session, and return the DataFrame of its rows.
+
+    The rows are stored in the folder `out`, or else cached on the executors. With `resume`, jobs
+    that are already in `out` are skipped.
+    """
     if resume and out is None:
         raise UsageError("resume needs a folder: name it with out=...")
     if spark is None and (spark := active_session()) is None:

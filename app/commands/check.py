@@ -66,6 +66,7 @@ class CheckCommand(click.Command):
     """Groups the options in `--help` by `HELP_SECTIONS`."""
 
     def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write a section of help for each heading, looking up each option by its longest flag."""
         records = {
             max(param.opts, key=len): record
             for param in self.get_params(context)
@@ -239,6 +240,7 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
         max_states=options["max_states"],
         max_depth=options["max_depth"],
         first=options["first"],
+        # `--counts` reports on every transition, and a reduction would skip some.
         reduce=not options["no_reduction"] and not options["counts"],
         workers=workers,
         fingerprint_bits=bits,
@@ -262,7 +264,12 @@ def check_target(
     target: str,
     params: Sequence[str],
 ) -> ExitCode:
-    """Check one target in one world or in both; with both, the real one decides the exit code."""
+    """Check one target in one world or in both; with both, the real one decides the exit code.
+
+    A world is a set of network assumptions. The two ends of a link detect a disconnect separately
+    in the real world, and at once in the ideal one. `params` are the NAME=VALUE arguments of
+    `--set`.
+    """
     cost_config = countable_config(target, options) if options["cost"] else None
     results: list[Result] = []
     for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
@@ -280,7 +287,7 @@ def check_target(
         warn_if_stopped(target, results[-1], engine_options)
         if results[-1].stats.interrupted:
             break
-    result = results[0]
+    result = results[0]  # with both worlds, the real one
     is_both = len(results) > 1
     costs = cost_record(cost_config, options["max_states"]) if cost_config and result.model else {}
     paths = []
@@ -302,6 +309,8 @@ def check_target(
 
 def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
     """Say why a search ended early, unless a violation ended it."""
+    # A handler's exception ends the search, unless the search went on without the steps that raise.
+    # Only in that case do verdicts exclude exceptions.
     is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
     ended_by_exception = result.failure and not is_past_failures
     ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
@@ -315,6 +324,7 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
 def coverage(result: Result) -> dict[str, Any]:
     """Return what `--counts` adds to the JSON: the guards and moves that were not exercised."""
     steps = [result.model.steps[index] for index in result.stats.unfired] if result.model else []
+    # A move is a step of the environment. "way" marks a further branch of the same move.
     moves = [
         str(s) for s in steps if s.kind is StepKind.ENVIRONMENT and "way" not in dict(s.arguments)
     ]

@@ -15,7 +15,14 @@ from .sweep_tables import print_fault_models
 
 
 def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -> ExitCode:
-    """Print the finished combinations of the plan, and return their exit code."""
+    """Print the finished combinations of the plan, and return their exit code.
+
+    A sweep of the Python model `target` checks each combination of parameter values. `store` holds
+    the results, and `lines` receives them as JSON. The table has a row per combination and a column
+    per property.
+    """
+    # A job's payload is its parameter values and its world (network assumptions), if one was
+    # chosen. All jobs have the same parameters, so the first one supplies the column names.
     first_point, world = next(iter(plan.jobs)).payload
     axes = [*first_point, *(["world"] if world else [])]
     rows = []
@@ -46,14 +53,23 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
 
 
 def warn_problems(where: str, record: Mapping[str, Any]) -> None:
-    """Print the first error and the first exception of a combination's jobs."""
+    """Print the first error and the first exception of a combination's jobs.
+
+    `record` is the JSON result of one combination of parameters, with those of its random
+    "searches". `where` names the combination.
+    """
     for key, severity in (("error", "error"), ("exception", "note")):
         if problems := [job[key] for job in (record, *record["searches"]) if job.get(key)]:
             report.warn(f"{severity}: {where}: {problems[0]}")
 
 
 def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
-    """Return each property's verdict: the exploration's, unless only a search found a trace."""
+    """Return each property's verdict: the exploration's, unless only a search found a trace.
+
+    `record` is the JSON result of one combination of parameters: an exhaustive exploration, with
+    any random "searches" that followed it. A property's "length" is that of its trace, or None
+    without one.
+    """
     results = dict(record.get("properties", {}))
     for search in record["searches"]:
         for name, result in search.get("properties", {}).items():

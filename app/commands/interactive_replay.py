@@ -29,13 +29,19 @@ NUMBER = re.compile(r"[0-9]{1,9}")
 
 
 class Session:
-    """A position in a trace."""
+    """A position in a trace, which the user moves by typing commands.
+
+    The user can also take another step, which replaces the rest of the trace. `trace.vectors` are
+    the states, starting with the initial one. `trace.merged_steps` shows consecutive clock ticks as
+    one step.
+    """
 
     def __init__(self, system: System, trace: Trace, position: int = 0) -> None:
+        # The builder compiles the model, with as many branches per step as the trace's model had.
         self.builder = system.with_branch_limits(trace.system.branch_limits).builder()
         self.trace = trace
         self.position = position  # the number of steps taken
-        self.done = False
+        self.done = False  # set when the user quits
 
     @property
     def prompt(self) -> str:
@@ -86,6 +92,7 @@ class Session:
 
     def move_to(self, model: Model) -> None:
         """Carry the trace and the position over to a rebuilt model."""
+        # `path_in` and `position_in` translate the steps and a position to the new model.
         rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
         moved = partial(position_in, model, self.trace)
         self.position = moved(self.position)
@@ -118,6 +125,7 @@ class Session:
             return f"unknown node or channel {name!r}; choose from {', '.join(names)}"
         lines = []
         for slot, value in zip(names, self.state, strict=True):
+            # Without a name, show every slot except the empty channels.
             if slot == name or (not name and value != ()):
                 content = self.trace.system.presenter.labelled_slot_lines(slot, value)
                 lines += [slot, *(INDENT + line for line in content)]
@@ -139,6 +147,7 @@ class Session:
         model = self.trace.model
         for step in enabled_steps(model, self.state):
             if is_named(step, name):
+                # A step that raised did not change the state, so it is dropped.
                 kept = [s.index for s in self.trace.steps[: self.position] if s.error is None]
                 path = Execution((*kept, model.steps.index(step)), self.trace.initial_index)
                 self.trace = build_trace(self.builder.system, model, path, engine=self.trace.engine)

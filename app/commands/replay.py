@@ -97,7 +97,11 @@ def replay_command(
 
 
 def validate_options(step: int | None, interactive: bool, form: str, is_json: bool) -> None:
-    """Refuse options that do not go together, and warn about those without effect."""
+    """Refuse options that do not go together, and warn about those without effect.
+
+    The parameters are the values of `--step`, `--interactive` and `--to`. `is_json` means `--json
+    -`.
+    """
     if is_json and (interactive or form != "text"):
         raise UsageError(
             "--json - writes to standard output; leave out --interactive and --to, or"
@@ -128,7 +132,11 @@ def open_page(trace: Trace, path: Path) -> None:
 def print_recording(
     system: System, recording: Recording, executed: int, form: str, lines: report.JsonLines
 ) -> None:
-    """Print every step of a trace as recorded, and mark the first one that does not replay."""
+    """Print every step of a trace as recorded, and mark the first one that does not replay.
+
+    `recording` is the content of the trace file. `executed` is how many of its steps were replayed
+    successfully. `form` is the value of `--to`, and `lines` receives each step as JSON.
+    """
     header = recording.header
     text = [f"{system.name}: {header.length} recorded steps"]
     for step in recording.steps:

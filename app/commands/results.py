@@ -32,11 +32,17 @@ class Reporter:
     """The output of one command: JSON lines, trace files and text."""
 
     def __init__(self, json_to: str | None, traces: str | None, tell: str) -> None:
+        """Prepare the output for the options `--json`, `--traces` and `--tell`.
+
+        `json_to` is a file, or "-" for standard output. `traces` is the folder for trace files.
+        `tell` says which counterexamples to print: "shortest", "all" or "none". An unwritable
+        folder raises FileError only if the user named it.
+        """
         self.lines = report.JsonLines(json_to)
         self.tell = tell
-        self.folder: TraceFolder | None = None
-        self.codes: list[ExitCode] = []
-        self.has_printed = False
+        self.folder: TraceFolder | None = None  # None: traces are not saved
+        self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
+        self.has_printed = False  # whether the next heading needs a blank line before it
         self.saved: list[SavedTrace] = []
         if self.lines.quiet and tell != "none":
             warn_unused(["tell"], "with --json -")
@@ -61,6 +67,7 @@ class Reporter:
         A bad target is reported, and the others still run.
         """
         for target in targets:
+            # Only Python models take `--set`. If the targets include one, scenarios ignore it.
             is_skipped = params and not takes_params(target) and any(map(takes_params, targets))
             if is_skipped:
                 report.warn(f"warning: --set has no effect on the scenario {target}")
@@ -77,7 +84,12 @@ class Reporter:
     def record(
         self, result: Result, extra: Mapping[str, Any] | None = None, name_world: bool = False
     ) -> dict[str, Path]:
-        """Save the traces, emit the JSON and the warnings, and return the traces' paths."""
+        """Save the traces, emit the JSON and the warnings, and return the traces' paths.
+
+        `extra` is added to the JSON record. `name_world` is set when a model is checked under both
+        the real and the ideal network assumptions ("worlds"). File names and warnings then say
+        which one they belong to.
+        """
         system = result.system
         paths = {}
         infix = f"{system.world}." if name_world else ""
@@ -119,11 +131,16 @@ class Reporter:
                 yield f"note: {name} holds here; {path} is from an earlier check"
 
     def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
-        """Print the verdicts in the two worlds side by side."""
+        """Print the verdicts in the two worlds side by side.
+
+        The two ends of a link detect a disconnect separately in the real world, and at once in the
+        ideal one. `paths` has the real world's trace files, by property.
+        """
         self.print_heading(dict.fromkeys([*real.system.heading(), *ideal.system.heading()]))
         names = [*dict.fromkeys([*real, *ideal])] if real.model else []
         rows = []
         for name in names:
+            # `cells` returns the verdict, the trace's length and the details.
             verdicts = [" ".join(result[name].cells()[:2]).rstrip() for result in (real, ideal)]
             only_ideal = real[name].failed and ideal[name].ok
             remark = "holds only in the ideal world; " if only_ideal else ""
@@ -136,6 +153,7 @@ class Reporter:
     def print_traces(self, result: Result) -> None:
         """Print the most relevant trace and every exception's, or as many as `--tell` says."""
         traces = result.traces
+        # The model that `replay` must be given; None if the trace files are self-contained.
         model = result.system.trace_files.required_target
         count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
@@ -160,7 +178,11 @@ def trace_priority(result: Result, name: str) -> tuple[int, ...]:
 
 
 def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> dict[str, Path]:
-    """Save the result's traces, and return their paths by property."""
+    """Save the result's traces, and return their paths by property.
+
+    A file's name is the model's stem, then `infix`, then the property. Nothing is saved without a
+    folder, or for a model that has no stem because its traces cannot be saved.
+    """
     stem = result.system.trace_files.stem
     if folder is None or stem is None:
         return {}

@@ -120,6 +120,7 @@ def run(
             if not isinstance(error.__cause__, HandlerError):
                 raise
             sys.exit(report_failed_start(name, system, error, lines))
+        # A `Note` is auxiliary information for properties, which exists only in the model.
         if noted := getattr(next(iter(configs.values())).layout, "noted", None):
             report.warn(f"note: {', '.join(noted)}: `run` does not transmit a Note")
         if tasks:
@@ -152,6 +153,7 @@ def run(
                 report.warn("interrupted; the results cover the finished runs")
         if secret is None:
             report.warn(NO_SECRET)
+        # For comparison, check a model that allows as many losses as the worst run had.
         system = system.deployment.allowing_losses(
             max((record.lost for record, _ in runs), default=0)
         )
@@ -191,7 +193,11 @@ def report_failed_start(
 def parse_timing(
     system: System, spread: Span | None, faults: Mapping[str, str], time_limit: float
 ) -> RunTiming:
-    """Return the timing that `--spread`, `--fault` and `--for` specify. Raises ModelError."""
+    """Return the timing that `--spread`, `--fault` and `--for` specify. Raises ModelError.
+
+    `spread` is the range of the pause between moves, in seconds. `faults` maps the name of each
+    `--fault` to its unparsed value.
+    """
     values: dict[str, float] = {}
     for fault, value in faults.items():
         if fault not in FAULTS:
@@ -226,7 +232,10 @@ def parse_timing(
 
 
 def upper_bound(flag: str, span: Span) -> float:
-    """Return the end of a range, which is all that the driver takes."""
+    """Return the high end of a (low, high) range of seconds, given as the option `flag`.
+
+    The driver of a run takes only a maximum, so warn if the user also chose a minimum.
+    """
     if 0 < span[0] < span[1]:
         report.warn(f"warning: {flag}: the lower bound has no effect")
     return span[1]
@@ -242,7 +251,10 @@ def execute_runs(
     root: Path,
     secret: bytes | None = None,
 ) -> Iterator[tuple[RunRecord, ValidationResult]]:
-    """Execute the runs, write their logs below `root`, and yield each with its validation."""
+    """Execute the runs, write their logs below `root`, and yield each with its validation.
+
+    `configs` describes each node. `secret` authenticates the connections to the nodes.
+    """
 
     async def tasks() -> dict[str, Address]:
         return start_tasks(configs, secret)
@@ -254,6 +266,7 @@ def execute_runs(
         for number in range(times):
             record = runner.run(driver.run(f"{seed} {number}"))
             folder = root / f"{number:04}"
+            # Validate against a model that allows as many losses as this run had.
             lossy_system = system.deployment.allowing_losses(record.lost)
             write_logs(folder, lossy_system, record)
             yield record, validate_logs(lossy_system, folder)
@@ -284,10 +297,12 @@ def outcome(
         f"{s}: {', '.join(received_events(record.logs[s])) or '–'}"
         for s in system.deployment.subscribers
     )
+    # `Conformance.NONE`: the logs match no execution of the model, so violations may be unknown.
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
     possible = [f"possibly {prop}" for prop in (*validation.ambiguous, *validation.undecided)]
     violated = ", ".join([*validation.violations, *possible]) or unknown
     is_cut_off = not record.is_quiescent and validation.exception is None
+    # `alternative` is another assumption about the network, under which the logs would match.
     if validation.verdict is Conformance.NONE:
         conforms = f"no, but with {validation.alternative}" if validation.alternative else "no"
     elif is_cut_off:
@@ -302,13 +317,19 @@ def outcome(
 def received_events(log: str) -> list[str]:
     """Return the events that a subscriber's log records as received."""
     changes = [json.loads(line).get("changes", {}) for line in log.split("\n") if line]
+    # Each change of "received" records the whole list, so the last one is complete.
     return next((change["received"] for change in reversed(changes) if "received" in change), [])
 
 
 def print_summary(
     name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
 ) -> None:
-    """Print the outcomes by frequency, then the violations."""
+    """Print the outcomes by frequency, then the violations.
+
+    Each of `runs` is the record of one run on sockets, and the result of validating its logs
+    against the model. `verdicts` are the model checker's. `name` is the model as given on the
+    command line, and `logs` the folder in which the logs were kept, if any.
+    """
     report.paragraphs([*system.heading(), *system.symmetry_notes()])
     steps = sum(record.steps for record, _ in runs)
     seconds = sum(record.seconds for record, _ in runs)
@@ -320,6 +341,7 @@ def print_summary(
     outcomes = Counter(outcome(system, record, validation) for record, validation in runs)
     columns = ["runs", "received", "properties violated", "a run of the model?"]
     rows = [[str(n), *cells] for cells, n in outcomes.most_common()]
+    # Only a model with subscribers needs the column "received".
     if not system.deployment.subscribers:
         for row in (columns, *rows):
             del row[1]
@@ -331,7 +353,13 @@ def print_summary(
 def print_violations(
     name: str, system: System, runs: Runs, verdicts: Mapping[str, Verdict], logs: str | None
 ) -> None:
-    """Print in how many runs each property was violated, beside the verdict of `check`."""
+    """Print in how many runs each property was violated, beside the model checker's verdict.
+
+    Each of `runs` is the record of one run on sockets, and the result of validating its logs
+    against the model. `verdicts` are from an exhaustive check of the model. A property is listed if
+    a run or the check violates it. `name` is the model as given on the command line. `logs` is the
+    folder with a subfolder of logs for each run, or None if they were not kept.
+    """
     violated = Counter(prop for _, validation in runs for prop in validation.violations)
     first: dict[str, int] = {}  # by property, the first run that violates it
     for number, (_, validation) in enumerate(runs):
@@ -341,6 +369,8 @@ def print_violations(
     for prop, verdict in verdicts.items():
         if prop in violated or isinstance(verdict, Violated):
             path = f"{logs}/{first[prop]:04}" if logs and prop in first else ""
+            # A run whose logs do not match the model (`Conformance.NONE`) says nothing about a
+            # property, unless it was seen to violate it.
             judged = sum(
                 prop in validation.violations or validation.verdict is not Conformance.NONE
                 for _, validation in runs
@@ -348,9 +378,11 @@ def print_violations(
             rows.append([prop, f"{violated[prop]} of {judged}", format_verdict(verdict), path])
     if rows:
         report.table(("property", "violated in", "verdict of check", "first run"), rows)
+    # The built-in property NO_EXCEPTION is violated when a handler raises.
     if (index := first.get(NO_EXCEPTION)) is not None:
         report.say(f"{NO_EXCEPTION} is violated in run {index + 1}: {runs[index][1].exception}")
     if violated and not logs:
+        # `validate` must be told a Python model (`required_target`); a scenario's logs name theirs.
         option = "" if system.trace_files.required_target is None else f" --of {name}"
         command = f"`roamcheck validate DIR/{min(first.values()):04}{option} --tell`"
         report.say(f"to see the first violation, rerun with --logs DIR, then use {command}")

@@ -146,6 +146,7 @@ def search(
             options=options,
         )
     reporter = Reporter(json_to, traces, tell)
+    # The rest is the deprecated `--generate`: find a random scenario that fails, then search it.
     if options["generate"] is None:
         sys.exit(reporter.for_each(targets, given, partial(search_target, reporter, options)))
     options["examples"] = options["examples"] if has_examples else generate.RUNS_PER_SCENARIO

@@ -155,7 +155,11 @@ def serve_broker(
 
 
 def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:
-    """Apply `--stubs`. Raises UsageError if it would have no effect."""
+    """Apply `--stubs`. Raises UsageError if it would have no effect.
+
+    A stub is a function that the model substitutes for a real one. Return each node's
+    configuration, set to call its stubs or the real functions.
+    """
     if not any(stub_names(config.layout) for config in configs.values()):
         reject_options(["stubs"], "does not apply: no node of this model has `stubs`")
     return {name: replace(config, uses_stubs=uses_stubs) for name, config in configs.items()}
@@ -175,7 +179,9 @@ class RequiredLog:
     """A node's log. The command stops rather than take a step that it cannot write down."""
 
     def __init__(self, node: SocketNode, path: Path) -> None:
+        """Open the log at `path` for the entries of `node`. Raises FileError."""
         self.node = node
+        # `World` is the layout of a publish/subscribe scenario, as opposed to a user's network.
         is_scenario = isinstance(node.layout, World)
         # The line that separates this process's entries from those of an earlier one.
         restart = {"do": "crash", "memory": "volatile"} if is_scenario else {"do": "restart"}

@@ -231,6 +231,7 @@ def simulate(
 def save_runs(result: SimulationResult, traces: str | None, log: str | None) -> dict[str, Path]:
     """Save every run to `log`, and the counterexamples to `traces`; return the latter's paths."""
     stem = result.model.name
+    # The result keeps its runs only with `--log`, so this loop is empty if `log` is None.
     for number, trace in enumerate(result.all_traces(), 1):
         TraceFolder(Path(str(log))).save(trace, f"{stem}.{number:04}")
     if traces is None:

@@ -198,7 +198,10 @@ def to_limits(options: SweepOptions) -> JobLimits:
 
 
 def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: SweepOptions) -> Plan:
-    """Return the plan for a Python model."""
+    """Return the jobs that check one Python model under every combination of parameter values.
+
+    `parameters` are the NAME=VALUES arguments of `--set`. Options for TOML scenarios are refused.
+    """
     from roamcheck.checker.sweeps.grid import expand_grid
     from roamcheck.checker.sweeps.networks import plan_network
 
@@ -229,6 +232,7 @@ def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
     for name in options["properties"]:
         require_choice("--property", name, tuple(PROPERTIES))
     if not options["enumerating"]:
+        # `--generate` shares two of the bounds of `--enumerate`.
         reject_enumeration_bounds(*(("brokers", "subscribers") if options["generate"] else ()))
     axes = to_axes(options)
     enumerated = list[Source]()
@@ -253,6 +257,7 @@ def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterat
 
     yield from load_sources(scenarios)
     if options["generate"] is not None:
+        # These options are ranges; the generator takes their upper ends.
         bounds = GenerationLimits(
             options["generate"], max(2, options["brokers"][-1]), max(1, options["subscribers"][-1])
         )
@@ -262,7 +267,10 @@ def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterat
 
 
 def to_axes(options: SweepOptions) -> Axes:
-    """Return the sweep axes that the options select. Raises UsageError."""
+    """Return the sweep axes that the options select. Raises UsageError.
+
+    An axis lists the values of one setting. The sweep checks every combination of them.
+    """
     from roamcheck.checker.sweeps.scenarios.jobs import Axes, parse_radio
 
     def axis(values: tuple[str, ...], all_values: Iterable[str] = ()) -> tuple[str | None, ...]:
@@ -284,7 +292,10 @@ def to_axes(options: SweepOptions) -> Axes:
 
 
 def manifest_options(scenarios: tuple[str, ...], options: SweepOptions) -> dict[str, Any]:
-    """Return the options that identify this sweep in its manifest."""
+    """Return the options that identify this sweep in its manifest.
+
+    The manifest is a file that is stored with the results, and records what was asked.
+    """
     values: dict[str, Any] = {**options}
     axes = (*SCENARIO_AXES, "worlds", "properties")
     limits = ("max_states", "seeds", "seed", "strategy", "examples", "steps", "generate")
@@ -320,7 +331,11 @@ def execute_sweep(plan: Plan, store: Store) -> ExitCode | None:
 def print_totals(
     store: Store, total: dict[str, Any], seconds: float, lines: report.JsonLines
 ) -> ExitCode:
-    """Print the outcomes of a sweep of scenarios, and return their exit code."""
+    """Print the outcomes of a sweep of scenarios, and return their exit code.
+
+    `total` has the first keys of the JSON record: "out" (the output folder), "questions" (the
+    number of configurations) and "complete".
+    """
     from roamcheck.checker.sweeps.sweep import count_outcomes
 
     counts = count_outcomes(store)
@@ -332,7 +347,11 @@ def print_totals(
 
 
 def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: float) -> None:
-    """Print the number of jobs per outcome, and any errors."""
+    """Print the number of jobs per outcome, and any errors.
+
+    Each configuration is explored exhaustively up to a limit, and then searched at random if it has
+    more states. `counts` has the outcomes of both kinds of job. `out` is the output folder.
+    """
 
     names = [*dict.fromkeys([*counts.explored, *counts.searched])]
     names.sort(key=["violated", "undecided", "holds", "not-applicable", "error"].index)

@@ -133,7 +133,11 @@ def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> 
 
 
 def save_traces(causes: list[dict[str, Any]], folder: Path | None) -> None:
-    """Replace the text of each cause's trace by the path that it is written to, if any."""
+    """Replace the text of each cause's trace by the path that it is written to, if any.
+
+    Each of `causes` is a distinct cause of violations in a sweep, with the text of its shortest
+    counterexample under "trace". Without a `folder`, that entry becomes None.
+    """
     from roamcheck.checker.sweeps.report.summary import trace_name
 
     for cause in causes:

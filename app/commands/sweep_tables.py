@@ -26,7 +26,12 @@ HEADING_PREFIXES = {  # by column, for the heading of a verdict table
 
 
 def print_report(location: str, summary: Row) -> None:
-    """Print every section of the report."""
+    """Print every section of the report.
+
+    `summary` holds the aggregated results of the sweep in the folder `location`. Its "questions" is
+    the number of configurations planned. Only the sweep of a Python model has "combinations" of
+    parameters; any other is a sweep of scenarios.
+    """
     total = summary["questions"]
     explored = summary["explored"]
     if explored < total:
@@ -62,6 +67,7 @@ def text_cells(row: Row, columns: Iterable[str]) -> list[str]:
 
 
 def print_totals(totals: list[Row]) -> None:
+    """Print the totals by outcome, for exhaustive explorations and for random searches."""
     rows = [
         [
             "searched" if row["searched"] else "explored",
@@ -75,7 +81,11 @@ def print_totals(totals: list[Row]) -> None:
 
 
 def print_rates(rates: list[Row], names: Sequence[str]) -> None:
-    """Print the fraction of random searches that violated each property."""
+    """Print the fraction of random searches that violated each property.
+
+    Each of `rates` covers one property in one group of jobs, and `names` are the columns that
+    identify the group. "low" and "high" bound the confidence interval of its "rate".
+    """
     rows = [
         [
             *text_cells(row, ["property", *names]),
@@ -93,6 +103,7 @@ def print_rates(rates: list[Row], names: Sequence[str]) -> None:
 
 
 def print_slowest(jobs: list[Row], names: Sequence[str]) -> None:
+    """Print the states and time of each job. `names` are the columns that identify a job."""
     columns = [*names, "engine", "seed"]
     rows = [
         [*text_cells(row, columns), f"{row['states'] or 0:,}", f"{row['seconds']:.2f}"]
@@ -105,7 +116,10 @@ def print_slowest(jobs: list[Row], names: Sequence[str]) -> None:
 
 
 def print_network_report(summary: Row) -> None:
+    """Print the sections for a sweep of a Python model over combinations of its parameters."""
     combinations = summary["combinations"]
+    # The columns that identify a combination: its parameters ("label"), and its network assumptions
+    # ("world") if the sweep set them.
     names = ["label", "world"] if any(row["world"] for row in combinations) else ["label"]
     properties = sorted({row["property"] for row in summary["verdicts"]})
     print_combinations(summary, names, properties)
@@ -116,7 +130,11 @@ def print_network_report(summary: Row) -> None:
 
 
 def print_combinations(summary: Row, names: list[str], properties: list[str]) -> None:
-    """Print the verdicts of each combination. If not all fit, failing ones come first."""
+    """Print the verdicts of each combination. If not all fit, failing ones come first.
+
+    A combination is one choice of the model's parameters, and its "number" links it to its
+    verdicts. `names` are the columns that identify it. Each of `properties` gets a column.
+    """
     verdicts = {(row["number"], row["property"]): row for row in summary["verdicts"]}
     combinations = summary["combinations"]
     if len(combinations) > MAX_PRINTED_ROWS:
@@ -148,7 +166,11 @@ def format_states(combination: Row) -> str:
 
 
 def print_fault_models(combinations: list[Row], names: list[str]) -> None:
-    """Print the faults that all combinations assumed, then those in which they differ."""
+    """Print the faults that all combinations assumed, then those in which they differ.
+
+    A combination is one choice of the model's parameters, identified by the columns `names`. Its
+    "fault_model" is a list of phrases, or None if it is unknown.
+    """
     known = [row for row in combinations if row["fault_model"] is not None]
     counts = Counter(phrase for row in known for phrase in row["fault_model"])
     common = [phrase for phrase, count in counts.items() if count == len(known)]
@@ -163,27 +185,37 @@ def print_fault_models(combinations: list[Row], names: list[str]) -> None:
 
 
 def format_verdict(row: Row | None, combination: Row) -> str:
-    """Format a verdict with the length of its trace, or with what limits its meaning."""
+    """Format a verdict with the length of its trace, or with what limits its meaning.
+
+    `row` is the result of one property for one `combination` of parameters. "bounded" means that
+    the verdict covers only the states within the model's bounds.
+    """
     if row is None:
         return ""
     status = display_status(str(row["verdict"]))
     if row["length"] is not None:
         return f"{status} ({row['length']})"
     notes = ["bounded"] if combination["bounded"] else []
+    # A property that holds has a reason ("why") only if it holds vacuously.
     if row["verdict"] == "holds" and row["why"]:
         notes.append("vacuous")
     return f"{status} ({', '.join(notes)})" if notes else status
 
 
 def print_parameters(summary: Row, properties: list[str]) -> None:
-    """Print a table for each varied parameter, unless it would repeat the combinations."""
-    axes: dict[str, Counter[str]] = {}
+    """Print a table for each varied parameter, unless it would repeat the combinations.
+
+    A row is one value of the parameter. For each property, it counts the failing combinations among
+    those with that value.
+    """
+    axes: dict[str, Counter[str]] = {}  # by parameter: the number of combinations per value
     for row in summary["combinations"]:
         for name, value in {**row["params"], "--world": row["world"]}.items():
             if value is not None and row["outcome"] != "error":
                 axes.setdefault(name, Counter())[value] += 1
     counts = {(r["parameter"], r["value"], r["property"]): r for r in summary["parameters"]}
     for name, values in axes.items():
+        # The parameter must have several values, and some value must occur more than once.
         if properties and 1 < len(values) < values.total():
             rows = [
                 [
@@ -207,7 +239,12 @@ def format_failures(row: Row | None) -> str:
 
 
 def print_network_causes(summary: Row, names: list[str]) -> None:
-    """Print each distinct cause of a violation, and the command that replays its shortest trace."""
+    """Print each distinct cause of a violation, and the command that replays its shortest trace.
+
+    Each cause names a property and the part of it that failed ("conjunct"), and counts the
+    combinations of parameters that show it ("questions"). `names` are the columns that identify the
+    combination with the shortest trace.
+    """
     causes = summary["causes"]
     if not causes:
         if any(row["verdict"] == "violated" for row in summary["verdicts"]):
@@ -226,6 +263,7 @@ def print_network_causes(summary: Row, names: list[str]) -> None:
 
 def replay_command(cause: Row) -> str:
     """Return the command that replays a trace. A model from a notebook has no file to name."""
+    # "place" is where the model is defined. Without a file, it is just the model's name.
     model = "FILE.py" if cause["place"] == cause["network"] else cause["place"]
     return shlex.join(["roamcheck", "replay", cause["trace"], "--model", model])
 
@@ -234,11 +272,13 @@ def replay_command(cause: Row) -> str:
 
 
 def print_scenario_report(summary: Row) -> None:
+    """Print the sections for a sweep of TOML scenarios of the published protocols."""
     names = ["protocol", "readings", "radio"]
     print_verdicts(summary["verdicts"])
     print_rates(summary["rates"], names)
     print_causes(summary["causes"])
     print_slowest(summary["slowest"], ["scenario", *names])
+    # Per protocol: how many pseudocode lines were executed, of how many, and which never were.
     rows = [
         [
             *text_cells(row, ["protocol", "passed", "lines"]),

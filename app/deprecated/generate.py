@@ -57,6 +57,7 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
 
 
 def size(scenario: Scenario) -> tuple[int, int, int]:
+    """Return a sort key: the numbers of brokers, of subscribers, and of budgeted moves."""
     free = scenario.free
     moves = free.publish + free.broker_moves + free.client_moves
     return len(scenario.brokers), len(scenario.subscribers), moves
@@ -72,6 +73,7 @@ def find_failing_scenario(
     seed = options["seed"]
 
     def violated(scenario: Scenario, properties: tuple[str, ...]) -> list[str]:
+        """Sample the scenario, and return the required properties that it violates."""
         system = load_target(scenario, {**options, "properties": properties})
         result = api.search(
             system, strategy="swarm", examples=runs, steps=options["steps"], seed=seed
@@ -104,6 +106,7 @@ def report_scenario(
     lines: report.JsonLines,
     folder: TraceFolder | None,
 ) -> None:
+    """Print and save the `count`th random scenario, which violates the property `violated`."""
     data = as_json_output(scenario)
     lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
     if not lines.quiet:

@@ -48,6 +48,7 @@ class GivenModel(NetworkBuilder):
 
 
 def system_of(model: Model) -> ModelSystem:
+    """Wrap a hand-written model in a system with an empty network, so that it can be checked."""
     adapted = adapt_model(model)
     return ModelSystem(Network({}), adapted.name, model=adapted)
 
@@ -75,7 +76,12 @@ def adapt_model(model: Model) -> Model:
 
 
 def adapt_step(model: Model, step: Step) -> Step:
-    """Wrap a step's `react` as an action. One that selects its footprint reads every slot."""
+    """Wrap a step's `react` as an action. One that selects its footprint reads every slot.
+
+    The old interface returns an `Effect` from `react`; an action writes to its context instead. A
+    footprint is the set of slots that a step reads and writes. A `SelectedFootprint` depends on the
+    state, so it cannot be declared in advance.
+    """
     footprint: object = step.footprint
     step = replace(step, cost=None)  # only a hint in release 0.1
     if isinstance(footprint, SelectedFootprint):
@@ -87,7 +93,13 @@ def adapt_step(model: Model, step: Step) -> Step:
 
 
 def apply_effect(step: Step, at: StepContext) -> Disabled | None:
-    """Call the step's `react` and write its `Effect` to `at`."""
+    """Call the step's `react` and write its `Effect` to `at`.
+
+    `step.act` is a function `react(head, values)` of the old interface. It takes the message that
+    the step consumes and the values of the slots that it reads. Its `Effect` has new values for
+    those slots, and messages to append to channels. `at` holds the slots during the step. Return
+    `Disabled` if the step cannot fire.
+    """
     react: Callable[..., Any] = step.act
     values = tuple(at[slot] for slot in step.footprint.reads)
     effect = react(at.head, values)
@@ -109,7 +121,11 @@ def apply_effect(step: Step, at: StepContext) -> Disabled | None:
 def apply_selected(
     model: Model, step: Step, choice: SelectedFootprint, at: StepContext
 ) -> Disabled | None:
-    """Execute a step whose footprint depends on the state; `at` holds every slot."""
+    """Execute a step whose footprint depends on the state; `at` holds every slot.
+
+    The footprint is the set of slots that a step reads and writes. `choice.select` computes it from
+    the value of the slot `choice.selector`. Return `Disabled` if the step cannot fire.
+    """
     footprint = choice.select(at[choice.selector])
     if isinstance(footprint, Disabled):
         return Disabled(footprint.guard)

@@ -82,11 +82,16 @@ class PagePresenter(ABC):
 
 
 def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None) -> TraceView:
-    """Return the view of a trace. Only the explorer passes the `next_steps` that may follow it."""
+    """Return everything that a page draws for the presenter's trace.
+
+    The chart has a row for the initial state and one for each step; consecutive clock ticks share a
+    row. `next_steps` are the steps that the interactive explorer offers after the trace. They are
+    None for a static page.
+    """
     trace = presenter.trace
     steps = trace.merged_steps
     states = [trace.vectors[0], *(step.after for step in steps)]
-    numbers = [0, *(step.number for step in steps)]
+    numbers = [0, *(step.number for step in steps)]  # the last step of each row
     messages = messages_by_row(trace, next_steps or (), numbers)
     arrows = presenter.arrows(messages)
     rows = (INITIAL_ROW, *map(presenter.row, steps))
@@ -94,6 +99,7 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
     topologies = tuple(map(presenter.topology, states))
 
     nodes = presenter.node_layout()
+    # Only the nodes that take part in the trace or its violation need a lifeline.
     active = active_nodes(arrows, (*rows, *next_rows), topologies) | nodes.in_violation
     title, sentence, detail, setting = presenter.captions(messages)
     critical_row = None
@@ -122,7 +128,12 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
 
 
 def row_of(numbers: Sequence[int], step: int) -> int:
-    """Return the row of a step, or of one that may follow. `numbers` has each row's last step."""
+    """Return the chart row that shows step number `step`.
+
+    `numbers` has the number of each row's last step, because consecutive clock ticks share a row. A
+    larger `step` is one that the explorer offers next. Those are numbered from two past the last
+    step, which leaves a row for their heading.
+    """
     beyond_the_end = max(0, step - numbers[-1] - 1)  # each next step has a row of its own
     return bisect_left(numbers, step) + beyond_the_end
 
@@ -133,6 +144,9 @@ def messages_by_row(
     """Return the trace's messages, with rows in place of step numbers.
 
     A message in flight ends at the first of the `next_steps` that consumes it.
+
+    `numbers` has the number of each row's last step; several clock ticks can share a row.
+    `next_steps` are the alternatives that the explorer offers after the trace.
     """
     messages = trace.system.presenter.messages(trace)
     for step in next_steps:
@@ -157,7 +171,11 @@ def active_nodes(
 
 
 def choose_lanes(names: tuple[str, ...], active: set[str], is_interactive: bool) -> tuple[str, ...]:
-    """Return the nodes that get a lifeline. The explorer shows all, so that none moves later."""
+    """Return the nodes among `names` that get a lifeline: normally only the `active` ones.
+
+    The interactive explorer shows all nodes if they fit, so that no lifeline shifts when a step is
+    added. If no node is active, the first few are shown.
+    """
     if is_interactive and len(names) <= MAX_LANES:
         return names
     return tuple(name for name in names if name in active) or names[:MAX_LANES]
@@ -191,6 +209,7 @@ def end_caption(trace: Trace) -> str:
 def half_open_ends(model: Model, state: State, nodes: Sequence[str]) -> tuple[tuple[str, str], ...]:
     """Return each (node, peer) whose link is down although the node has not yet detected it."""
     slots = zip(model.layout.slots, state, strict=True)
+    # The Boolean slot "fallen u→v" is set while u has yet to detect that its link to v is down.
     set_flags = {spec.name for spec, value in slots if value is True}
     # Networks and scenarios name these slots differently.
     return tuple(

@@ -85,6 +85,8 @@ class Box(NamedTuple):
         """Return whether a line segment touches the box, by the separating axis test."""
         dx, dy = end[0] - start[0], end[1] - start[1]
         bounds = Box(start[0] + dx / 2, start[1] + dy / 2, abs(dx), abs(dy))
+        # The cross product: the distance from the box's centre to the line, times the segment's
+        # length. The line misses the box if that exceeds the box's reach in the same direction.
         offset = abs((self.x - bounds.x) * dy - (self.y - bounds.y) * dx)
         return self.overlaps(bounds) and 2 * offset < self.width * abs(dy) + self.height * abs(dx)
 
@@ -125,8 +127,11 @@ def fit_chart(view: TraceView) -> Chart:
     lanes = len(view.lanes)
     longest = max((text_width(arrow.labels[0]) for arrow in view.arrows), default=0)
     min_pitch = next(pixels for limit, pixels in MIN_PITCHES if lanes <= limit)
+    # The pitch is the distance between lifelines, in pixels. It grows to fit the longest label, but
+    # only until all lanes together take 480 pixels.
     pitch = max(min_pitch, min(int(longest) + 16, 480 // max(1, lanes)))
     base_height = next(pixels for limit, pixels in ROW_HEIGHTS if view.last <= limit)
+    # Add height to the rows until every arrow has room for a label, or else keep the tallest.
     for extra in (0, 14, 30):
         chart = Chart(view, pitch, base_height + extra)
         if len(chart.labels) == len(view.arrows):
@@ -139,26 +144,36 @@ def draw_cross(x: float, y: float) -> str:
 
 
 def draw_text(text: str, box: Box, css_class: str = "") -> str:
+    """Return an SVG text element, centred in `box`."""
     attribute = f' class="{css_class}"' if css_class else ""
+    # SVG positions text by its baseline, which is about 4 pixels below its centre.
     return f'<text{attribute} x="{box.x:.0f}" y="{box.y + 4:.0f}">{escape(text)}</text>'
 
 
 class Chart:
-    """The layout of one chart. `pitch` is the distance between two lifelines, in pixels."""
+    """The layout of a message sequence chart: a vertical lifeline per node, and a row per step.
+
+    Each message is an arrow, identified by its index in `view.arrows`. Lengths are in pixels, and y
+    grows downwards. `pitch` is the distance between two lifelines. `space` records the boxes that
+    labels must not cover. `view.last` is the row of the trace's last step.
+    """
 
     def __init__(self, view: TraceView, pitch: int, row_height: int) -> None:
+        """Position every item, so that `svg` only has to assemble the markup."""
         self.view = view
         self.pitch = pitch
         self.row_height = row_height
+        # The position of each node's lifeline. The chart has a margin of 6 on either side.
         self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lanes)}
         self.width = pitch * len(view.lanes) + 12
+        # Rows 0 to `last`, one row for a caption, then the steps that may come next.
         self.height = row_height * (view.last + 2 + len(view.next_rows))
         self.space = OccupiedSpace()
         # Items with a fixed position reserve their space first.
         rows = [*enumerate(view.rows), *enumerate(view.next_rows, view.last + 2)]
         self.badges = [*(self.draw_step(*row) for row in rows), self.draw_missing_event()]
-        self.starts = [*self.arrow_starts()]
-        self.tips = [self.place_tip(arrow) for arrow in view.arrows]
+        self.starts = [*self.arrow_starts()]  # the (x, y) of each arrow's tail
+        self.tips = [self.place_tip(arrow) for arrow in view.arrows]  # and of its head
         self.labels: dict[int, tuple[str, Box]] = {}  # by arrow
         self.place_labels()
         self.connections = [*map(self.draw_connection, connection_bars(view.topologies, self.x))]
@@ -179,6 +194,7 @@ class Chart:
         for arrow in self.view.arrows:
             sender = arrow.message.sender
             step = arrow.message.sent_at
+            # Each earlier message of the step moves this one down 4 pixels, by at most 12.
             yield self.x[sender], self.y(step) + 4 * min(3, sent[sender, step])
             sent[sender, step] += 1
 
@@ -187,12 +203,15 @@ class Chart:
         message = arrow.message
         x = self.x[message.receiver]
         direction = 1 if x > self.x[message.sender] else -1
+        # A message that is still in flight ends at the bottom of the last row.
         if message.ended_at is None:
             return x - direction * 0.3 * self.pitch, self.y(self.view.last + 0.45)
         y = self.y(message.ended_at)
         if message.fate == DELIVERED:
             self.space.reserve(Box(x - 8 * direction, y, 12, 8))  # the arrowhead
             return x - 3 * direction, y
+        # An undelivered message ends in a cross of 14 pixels. Take the free place nearest to the
+        # receiver, level with the row or just below or above it.
         crosses = [
             Box(x - direction * gap, y + shift, 14, 14)
             for gap in range(20, self.pitch // 2 + 1, 15)
@@ -219,7 +238,10 @@ class Chart:
             )
 
     def place_label(self, index: int, texts: Iterable[str]) -> None:
-        """Replace an arrow's label with the first of `texts` for which there is room."""
+        """Replace an arrow's label with the first of `texts` for which there is room.
+
+        `index` identifies the arrow. If no text fits, the arrow is left without a label.
+        """
         if index in self.labels:
             self.space.release(self.labels.pop(index)[1])
         scale = 1.15 if self.view.arrows[index].is_highlighted else 1  # bold
@@ -236,20 +258,27 @@ class Chart:
 
     def nearby_arrows(self, index: int) -> list[tuple[Point, Point]]:
         """Return the segments of the arrows, sent at about the same time, that share its rows."""
+        # `starts` and `tips` hold the (x, y) of each arrow's tail and head.
         top, bottom = self.starts[index][1], self.tips[index][1]
         window = range(max(0, index - NEARBY_ARROWS), min(len(self.tips), index + NEARBY_ARROWS))
         segments = ((self.starts[other], self.tips[other]) for other in window if other != index)
         return [(start, tip) for start, tip in segments if start[1] <= bottom and tip[1] >= top]
 
     def label_positions(self, index: int, width: float) -> Iterator[Box]:
-        """Yield boxes along an arrow, best first: beside a steep one, otherwise above or below."""
+        """Yield boxes along an arrow, best first: beside a steep one, otherwise above or below.
+
+        `index` identifies the arrow, and `width` is that of its label. A label that is wider than
+        the chart gets no box.
+        """
         if width > self.width:
             return
         (x1, y1), (x2, y2) = self.starts[index], self.tips[index]
+        # Offsets (dx, dy) from a point on the arrow to the centre of the label.
         beside: list[Point] = [(width / 2 + 5, 0), (-width / 2 - 5, 0)]
         along: list[Point] = [(0, -8), (0, 9), (0, 0)]
         is_steep = abs(y2 - y1) > 0.8 * abs(x2 - x1)
         for dx, dy in beside + along if is_steep else along + beside:
+            # Try the middle of the arrow first, then work towards its ends.
             for fraction in (0.5, 0.6, 0.4, 0.7, 0.3, 0.8, 0.2, 0.9, 0.1, 1):
                 x, y = x1 + (x2 - x1) * fraction, y1 + (y2 - y1) * fraction
                 yield self.box_inside(x + dx, y + dy, width)
@@ -270,7 +299,10 @@ class Chart:
         return f'<svg class="chart" {size} {view_box} aria-hidden="true">{body}</svg>'
 
     def draw_lifelines(self) -> Iterator[str]:
-        """Yield a line for each node, and a frame around the cycle of a lasso."""
+        """Yield a line for each node, and a frame around the cycle of a lasso.
+
+        A lasso is an execution that ends in a cycle. The rows after `view.loop` repeat forever.
+        """
         bottom = self.height - (0 if self.view.next_rows else self.row_height)
         for x in self.x.values():
             yield f'<line class="life" x1="{x}" x2="{x}" y1="0" y2="{bottom}"/>'
@@ -281,7 +313,11 @@ class Chart:
             yield f'<rect class="cycle" {frame} rx="6"/>'
 
     def draw_connection(self, bar: ConnectionBar) -> str:
-        """Return a connection's bar, with the node's number for it where there is room."""
+        """Return a connection's bar, with the node's number for it where there is room.
+
+        The bar runs beside a node's lifeline for as long as the node holds a TCP connection. Its
+        label goes near the row in which it opens, on the side away from the lifeline.
+        """
         text = bar.label
         width = text_width(bar.label)
         x = bar.x + (width / 2 + 9) * bar.side
@@ -298,11 +334,14 @@ class Chart:
         return rule + draw_text(text, box)
 
     def draw_link(self, y: float, link: tuple[str, str], row: Row) -> str:
-        """Return a line between two lifelines for a link that comes up or goes down."""
+        """Return a line between two lifelines for a link that comes up or goes down.
+
+        `y` is the height of the line, and `link` names the two nodes.
+        """
         left, right = (self.x[end] for end in link)
         x = (left + right) / 2
         line = f'd="M{left} {y}H{right}"'
-        self.space.reserve(Box(x, y - 7, 60, 26))
+        self.space.reserve(Box(x, y - 7, 60, 26))  # covers the label and the cross
         label = Box(x, y - 13, 60, 14)
         if row.is_link_up:
             text = draw_text(row.link_label or "link up", label)
@@ -311,15 +350,25 @@ class Chart:
         return f'<path class="link-down" {line}/>{draw_cross(x, y)}{text}'
 
     def draw_step(self, number: int, row: Row) -> str:
-        """Return the badge of a step that consumes no message, and reserve its space."""
+        """Return the SVG that marks a step in row `number`, and keep labels away from it.
+
+        A clock tick is a horizontal rule. A link that goes up or down is a line between two
+        lifelines. Any other step that consumes no message is a badge: a rounded box with a few
+        words, on the lifeline of the node that acts. Return "" if there is nothing to draw.
+        """
         y = self.y(number)
         if row.is_tick:
             return self.draw_time(y, row.time)
         if row.link is not None:
             return self.draw_link(y, row.link, row)
+        # A step that consumes a message (is not "local") is already shown by its arrow. `self.x`
+        # has the position of each lifeline. A step without one is drawn only if it has a badge text
+        # of its own, and is then centred.
         if not row.is_local or (row.actor not in self.x and not row.badge):
             return ""
+        # By default, use the step's short description; the lifeline already names the node.
         text = truncate(row.badge or row.brief.removeprefix(f"{row.actor} "), 30)
+        # A badge is 14 pixels wider than its text, and keeps 2 pixels from each edge of the chart.
         while text_width(text) + 18 > self.width:
             text = truncate(text, len(text) - 1)
         x = self.x[row.actor] if row.actor in self.x else self.width / 2
@@ -327,6 +376,7 @@ class Chart:
         self.space.reserve(box)
         corner = f'x="{box.x - box.width / 2:.0f}" y="{y - 10:.0f}"'
         pill = f'<rect {corner} width="{box.width:.0f}" height="20" rx="10"/>'
+        # Rows after `view.last` are steps that the explorer offers next, not steps already taken.
         css_class = "move ahead" if number > self.view.last else "move"
         return f'<g class="{css_class}">{pill}{draw_text(text, box)}</g>'
 
@@ -343,7 +393,11 @@ class Chart:
         return draw_cross(x, y) + draw_text(text, box, "bad")
 
     def draw_arrow(self, index: int) -> str:
-        """Return a message's line, with its tooltip and the marks for its fate."""
+        """Return a message's line, with its tooltip and the marks for its fate.
+
+        The fate is what became of the message. A delivered one gets an arrowhead, and an
+        undelivered one a cross. One that returns to its sender also gets an arrow back.
+        """
         arrow = self.view.arrows[index]
         (x1, y1) = self.starts[index]
         (x2, y2) = self.tips[index]
@@ -351,9 +405,10 @@ class Chart:
         # A message to the sender itself curves away from the lifeline.
         bend = f"Q{x1 + 40} {(y1 + y2) / 2:.0f} " if message.sender == message.receiver else "L"
         path = f'd="M{x1} {y1:.0f}{bend}{x2:.0f} {y2:.0f}"'
-        marker = "A" if arrow.is_highlighted else "a"
+        marker = "A" if arrow.is_highlighted else "a"  # ids of the large and the normal arrowhead
         head = f' marker-end="url(#{marker})"' if message.fate == DELIVERED else ""
         title = f"{message.sender} → {message.receiver}: {arrow.full} {FATE_TEXTS[message.fate]}"
+        # The "hit" path is a wider, invisible copy of the line, which is easier to click.
         markup = f'<title>{escape(title)}</title><path class="hit" {path}/>'
         markup += f'<path class="shaft" {path}{head}/>'
         if message.fate in FATE_LABELS and message.ended_at is not None:
@@ -366,7 +421,12 @@ class Chart:
         return self.group(index, markup)
 
     def group(self, index: int, markup: str) -> str:
-        """Wrap part of an arrow in a clickable group, styled by the message's fate."""
+        """Wrap part of an arrow in a clickable group, styled by the message's fate.
+
+        The CSS class is "open" for a message that is still in flight, "ahead" for one that a
+        possible next step consumes, and "bad" for one that was not delivered. The page's script
+        finds the message by `data-m`.
+        """
         arrow = self.view.arrows[index]
         classes = "m highlighted" if arrow.is_highlighted else "m"
         if arrow.message.ended_at is None:

@@ -207,6 +207,8 @@ def get_item(sequence: object, index: object) -> object:
             f"expected a dict, or a sequence with an integer index, got {sequence!r}[{index!r}]"
         )
     if not -len(sequence) <= index < len(sequence):
+        # A bad index into a tuple or string counts as a mistake in the condition. A mutable
+        # sequence may be longer in another state.
         error = ConditionError if isinstance(sequence, tuple | str) else MissingValue
         raise error(f"index {index} is out of range for {len(sequence)} items")
     return sequence[index]

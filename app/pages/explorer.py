@@ -104,21 +104,35 @@ def disabled_if_raising(step: Step) -> Step:
 
 
 class Explorer:
-    """Renders the pages for one system. `result` supplies its model and its counterexamples."""
+    """Renders the pages for one system. `result` supplies its model and its counterexamples.
+
+    A page shows an execution, with a link for each step that can extend it. A `path` is that
+    execution, as indices of an initial state and of steps. `selected` names the property that the
+    page tracks. `lookaheads` has, by property, a bounded search that tells whether it can still be
+    violated from a state. The model is rebuilt when a handler turns out to have more branches,
+    which shifts the indices of its steps.
+    """
 
     def __init__(
         self, result: Result, token: str, digests: Mapping[str, str] | None = None
     ) -> None:
+        """Take the model and the counterexamples from `result`. Raises UsageError without a model.
+
+        `token` is the secret prefix of every URL. `digests` has the hash of each source file, so
+        that pages can warn when one has been edited.
+        """
         if result.model is None:
             raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
         self.builder = result.system.builder()
         self.root = f"/{token}/"
-        self.lock = Lock()
+        self.lock = Lock()  # requests arrive on several threads
+        # A witness shows that a goal is reachable, so it is not a counterexample.
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
         # Addresses name steps by these numbers, which survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
         self.steps_by_id: dict[int, Step] = {}
         self.digests = digests or {}  # of the model's files when it was loaded
+        # Turns a node's snapshot back into an object.
         self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # conditions only read them
         if result.failure is None:
             self.load(result.model)
@@ -128,6 +142,7 @@ class Explorer:
     def load(self, model: Model) -> None:
         """Use this build of the model from now on. Steps of earlier builds keep their ids."""
         self.model = model
+        # By step index, the id that URLs use. A step is recognized by its action and arguments.
         self.ids = [
             self.step_ids.setdefault((step.action, step.arguments), len(self.step_ids))
             for step in model.steps
@@ -135,6 +150,7 @@ class Explorer:
         self.steps_by_id |= zip(self.ids, model.steps, strict=True)
         self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
         self.graph = LazyGraph(self.model)
+        # The budget counts transitions, and each state tries every step of the model.
         max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))
         self.lookaheads = {
             prop.name: Lookahead(self.model, prop, max_states, self.graph)
@@ -145,7 +161,11 @@ class Explorer:
     def respond(
         self, render: Callable[[Execution, str], T], address: Execution, selected: str
     ) -> T:
-        """Call `render` for the path in an address. Rebuild the model if it needs more branches."""
+        """Call `render` for the path in an address. Rebuild the model if it needs more branches.
+
+        `address` comes from the URL, and lists steps by their permanent ids. `render` receives the
+        same execution with the current model's step indices, and `selected`.
+        """
 
         def attempt(model: Model) -> T:
             if model is not self.model:
@@ -177,7 +197,10 @@ class Explorer:
     # ---- the page of a state ---------------------------------------------------------------------
 
     def page(self, path: Execution, selected: str, error: str = "") -> str:
-        """Return the page that shows the execution `path` and the steps enabled after it."""
+        """Return the page that shows the execution `path` and the steps enabled after it.
+
+        `error` is a message to show below the search box.
+        """
         selectable = [*self.counterexamples, *self.lookaheads]
         if selected not in selectable:
             selected = selectable[0] if selectable else ""
@@ -186,6 +209,7 @@ class Explorer:
         state = trace.vectors[-1]
         successors = [*self.successor_steps(trace)][:MAX_NEXT_STEPS]
         first_visit = states.index(state)
+        # The execution has closed a cycle if its last state also occurred earlier.
         is_cycle = trace.violation is None and first_visit < len(path.steps)
         view = view_of(replace(trace, loop_start=first_visit) if is_cycle else trace, successors)
         # No later step undoes the violation of a safety property.
@@ -193,6 +217,7 @@ class Explorer:
             selected in self.first_violations(states)
             and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
         )
+        # Each next step is marked with the prospects of the selected property after it.
         marks = [
             "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
             for s in successors
@@ -226,6 +251,7 @@ class Explorer:
         names = [NO_EXCEPTION, preferred, *self.counterexamples, *self.lookaheads]
         # `with_violation` raises ReplayMismatch if the trace does not violate the property.
         for name in dict.fromkeys(names):
+            # The path is a counterexample that the check found: reuse its cycle and violation.
             if self.counterexamples.get(name) == path:
                 known = self.traces[name]
                 loop = known.loop_start and position_in(self.model, known, known.loop_start)
@@ -246,11 +272,17 @@ class Explorer:
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
             if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
+                # A clock tick is offered twice: once alone, and once repeated until something
+                # changes.
                 for option in (step, *self.longer_wait(step)):
                     yield from with_times([replace(option, number=next(numbers))], trace.time or 0)
 
     def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
-        """Yield a tick repeated until other steps are enabled, if that takes several."""
+        """Yield a clock tick, repeated until the set of enabled steps changes, as a single step.
+
+        Its `count` is the number of repetitions. Yield nothing if `tick` is another kind of step,
+        or if one tick is enough.
+        """
         enabled = self.graph.enabled(self.graph.node_of(tick.before))
         while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
             if tick.error or self.graph.enabled(self.graph.node_of(tick.after)) != enabled:
@@ -277,7 +309,11 @@ class Explorer:
     def with_progress_headline(
         self, view: TraceView, path: Execution, selected: str, marks: list[str]
     ) -> TraceView:
-        """Return the view with the headline for an execution that shows no violation."""
+        """Return the view with the headline for an execution that shows no violation.
+
+        `marks` has a label for each enabled step. "can fail" and "must fail" mean that the selected
+        property can be violated after that step.
+        """
         steps = len(path.steps)
         risky = sum(mark.endswith("fail") for mark in marks)
         position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
@@ -299,9 +335,14 @@ class Explorer:
         selected: str,
         choices: Iterable[tuple[TraceStep, Row, str]],
     ) -> str:
-        """Return HTML with a link for each enabled step, and the list of disabled ones."""
+        """Return HTML with a link for each enabled step, and the list of disabled ones.
+
+        `state` is the last state of `path`. Each of `choices` is an enabled step, its row in the
+        chart, and a mark such as "safe" or "must fail" for the selected property.
+        """
         lines = []
         for step, row, mark in choices:
+            # `count` exceeds 1 for a wait of several clock ticks.
             steps_taken = path.steps + (step.index,) * step.count
             href = escape(self.address(Execution(steps_taken, path.initial), selected))
             css_class = {"must fail": "bad", "safe": "safe"}.get(mark, "")
@@ -318,7 +359,11 @@ class Explorer:
         return steps + (details if disabled else "")
 
     def disabled_steps(self, state: State) -> Iterator[str]:
-        """Yield each disabled move or tick, and each delivery that must wait, with why."""
+        """Yield each disabled move or tick, and each delivery that must wait, with why.
+
+        A move is an action of the environment, such as a link failure. A delivery is listed only if
+        its queue holds a message.
+        """
         slots = LinkSlots.of(self.model)
         occupied = slots.queues(state)
         for step in self.model.steps:
@@ -336,8 +381,12 @@ class Explorer:
     def render_sidebar(
         self, path: Execution, selected: str, error: str, states: list[State]
     ) -> str:
-        """Return HTML with the counterexample links, the search box and the property table."""
+        """Return HTML with the counterexample links, the search box and the property table.
+
+        `states` are those along `path`. `error` is shown below the search box.
+        """
         shortcuts = [self.link(target, name, name) for name, target in self.counterexamples.items()]
+        # The form resubmits the current execution, so that the search starts from its end.
         hidden_inputs = "".join(
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
             for name, value in self.query(path, selected).items()
@@ -415,6 +464,7 @@ class Explorer:
         all_slots = tuple(range(len(self.model.layout.slots)))
         goal = Property("found", PropertyKind.EVERY_STATE, (Predicate(all_slots, check),))
         model = replace(self.model, initial_states=(state,), properties=(goal,))
+        # A `Snapshot` is a node of a user's mutable class. Search past its handlers' exceptions.
         if any(isinstance(getattr(value, "node", None), Snapshot) for value in state):
             model = replace(model, steps=tuple(map(disabled_if_raising, model.steps)))
         explored = auto.explore(model, max_states=MAX_SEARCH_STATES, first=True)

@@ -38,11 +38,17 @@ class ConnectionBar:
 def connection_bars(
     topologies: Sequence[Topology], lanes: Mapping[str, int]
 ) -> list[ConnectionBar]:
-    """Return a bar for each end of each connection. `lanes` has the position of each lifeline."""
+    """Return a bar for each end of each connection. `lanes` has the position of each lifeline.
+
+    `topologies` has the network's connections at each row of the chart. A bar is a vertical line
+    beside a node's lifeline, over the rows in which the node holds the connection.
+    """
     bars: list[ConnectionBar] = []
+    # The bars that are still open, by (node, peer, the node's number for the connection).
     held: dict[tuple[str, str, int], ConnectionBar] = {}
 
     def new_bar(end: ConnectionEnd, row: int) -> ConnectionBar:
+        """Return an empty bar in the nearest free column on the side that faces the peer."""
         side = 1 if lanes[end.peer] > lanes[end.node] else -1
         taken = {bar.x for bar in held.values()}
         positions = (lanes[end.node] + side * BAR_SPACING * column for column in count(1))
@@ -61,6 +67,7 @@ def connection_bars(
             if key not in held:
                 held[key] = new_bar(end, row)
                 bars.append(held[key])
+            # Extend the bar to the next row, or to the bottom edge of the last one.
             held[key].released = min(row + 1, len(topologies) - 0.5)
             if end.is_live:
                 held[key].ended = held[key].released
@@ -70,9 +77,14 @@ def connection_bars(
 def draw_partitions(
     topologies: Sequence[Topology], lanes: Mapping[str, int], y: RowCentre
 ) -> Iterator[str]:
-    """Shade the rows of each partition, with a wall between adjacent lanes that it separates."""
+    """Shade the rows of each partition, with a wall between adjacent lanes that it separates.
+
+    `topologies` has the blocked (sender, receiver) pairs at each row of the chart. `lanes` has the
+    x position of each lifeline, and `y` gives the vertical centre of a row.
+    """
     for blocked, group in groupby(range(len(topologies)), lambda row: topologies[row].blocked):
         rows = [*group]
+        # A partition lasts until the next row, or the bottom edge of the last one.
         top, bottom = round(y(rows[0])), round(y(min(rows[-1] + 1, len(topologies) - 0.5)))
         if blocked:
             yield f'<rect class="partition" y="{top}" width="100%" height="{bottom - top}"/>'

@@ -38,6 +38,7 @@ def compact(value: object) -> str:
         return f"({', '.join(map(compact, value))})"
     if isinstance(value, frozenset | set):
         return f"{{{', '.join(sorted(map(compact, value)))}}}"
+    # A `Packet` is a frozen copy of a mutable message. Unquote the identifiers in its text.
     if isinstance(value, Packet):
         return re.sub(r"(?<!\w)'([^\W\d]\w*)'", r"\1", str(value))
     return shorten_enums(display_value(value)) or "''"
@@ -51,6 +52,7 @@ def field_table(value: object) -> Table:
             return sorted(map(compact, content))
         return [*map(compact, content)] if type(content) is tuple else [compact(content)]
 
+    # A `Snapshot` is a frozen copy of a mutable node. It lists its values by attribute path.
     if isinstance(value, Snapshot):
         return [(path, [truncate(text, MAX_CELL)]) for path, text in value.paths().items()]
     contents = named_fields(as_data(value)) or {"": value}
@@ -75,12 +77,14 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
     """
     messages = [*map(as_data, messages)]
     texts = [{name: compact(value) for name, value in named_fields(m).items()} for m in messages]
+    # By (message type, field name), the distinct values of that field.
     variants: dict[tuple[type, str], set[str]] = defaultdict(set)
     for message, field_texts in zip(messages, texts, strict=True):
         for name, text in field_texts.items():
             variants[type(message), name].add(text)
 
     def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
+        """Return one message's labels, from all fields that fit down to its type's name."""
         if not field_texts:
             items = message if type(message) is tuple and message else (message,)
             return text_labels(" ".join(map(compact, items)))

@@ -57,7 +57,10 @@ class NetworkPagePresenter(PagePresenter):
         # The arrow already shows the sender.
         brief = headline.replace(f" from {source} to {target}", "").replace(f" from {source}", "")
         actor = arguments.get("who") or arguments.get("node") or target
+        # No node acts when a message is lost, or is dropped by a partition.
         is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
+        # A "local" step is drawn as a badge, because no arrow ends in it. That includes a step that
+        # raises, if the message that it consumed is unknown.
         has_unknown_input = step.error is not None and step.consumed is None
         row = Row(
             headline=truncate(headline, 300),
@@ -80,7 +83,11 @@ class NetworkPagePresenter(PagePresenter):
         return tuple(map(with_connection, arrows)) if has_reconnected else arrows
 
     def topology(self, state: State) -> Topology:
-        """Return the links, partitions, connections and crashed nodes, omitting monitors."""
+        """Return the links, partitions, connections and crashed nodes, omitting monitors.
+
+        A monitor is a node that only observes the traffic. A pair (node, peer) is half open if
+        their link or connection has ended and the node has not yet detected that.
+        """
         model = self.trace.model
         nodes = {
             name: value
@@ -120,11 +127,13 @@ class NetworkPagePresenter(PagePresenter):
         return tables
 
     def commands(self, file_name: str) -> list[str]:
-        target = Path(str(self.trace.system.trace_files.required_target))
+        """Return the command that replays the trace in `file_name` against the user's model."""
+        target = Path(str(self.trace.system.trace_files.required_target))  # the model's file
         model = target.name if target.is_absolute() else target
         return [f"roamcheck replay {file_name} --model {model}"]
 
     def critical_step(self) -> int | None:
+        """Return the step that makes the violation unavoidable; None if unknown or for a cycle."""
         return super().critical_step() if self.trace.loop_start is None else None
 
 
@@ -152,6 +161,7 @@ def change_lines(step: TraceStep) -> list[str]:
     if step.error is None:
         changes += (*timer_changes(step), *connection_changes(step))
     frames = user_frames(step.error) if step.error else ()
+    # Shorten the paths of installed libraries to start at the package's name.
     traceback = [frame.split(f"site-packages{os.sep}", 1)[-1].strip() for frame in frames]
     return [*map(str, changes), *traceback]
 
@@ -163,7 +173,11 @@ def node_states(model: Model, state: State) -> dict[str, NodeState]:
 
 
 def cut_off_note(step: TraceStep) -> str:
-    """Count the messages that a step cuts off, which tells its alternatives apart."""
+    """Return a phrase that counts the messages that a step discards from TCP connections, or "".
+
+    Several steps may end the same connection, and differ only in how many messages they discard.
+    """
+    # A queue's key is (sender, receiver, connection number). The number is None without TCP.
     counts = ", ".join(
         f"{len(removed)} message{'s' * (len(removed) > 1)} to {receiver}"
         for (_, receiver, number), removed, _ in fates.queue_changes(LinkSlots.of(step.model), step)
@@ -177,6 +191,7 @@ def with_link(row: Row, step: TraceStep) -> Row:
     match step.action, step.arguments:
         case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
             return replace(row, link=(a, b), link_label=step.action.removeprefix("connection "))
+        # A node changes its own links. Draw a line only if it opens or closes just one connection.
         case "relink", {"node": node}:
             slots = LinkSlots.of(step.model)
             changed = {*slots.connections(step.after)} ^ {*slots.connections(step.before)}
@@ -188,7 +203,12 @@ def with_link(row: Row, step: TraceStep) -> Row:
 
 
 def badge_text(step: TraceStep) -> str:
-    """Return a few words for the actor's lifeline, or "" if the headline is short enough."""
+    """Return a few words for the actor's lifeline, or "" if the headline is short enough.
+
+    The actor is the node that takes the step. The cases are a message from outside ("tell"), a
+    timer, an application action ("act"), a partition and its end, the detection of a disconnect
+    ("notice"), and a node that changes its neighbour ("walk").
+    """
     if step.error is not None:
         return "raises"
     match step.action, step.arguments:
@@ -197,7 +217,7 @@ def badge_text(step: TraceStep) -> str:
         case (("timeout" | "timeout too early"), _):
             return f"timer {compact(step.consumed)}"
         case "act", _:
-            return message_labels([step.consumed])[0][-1]
+            return message_labels([step.consumed])[0][-1]  # the action's shortest label
         case "partition", {"a": a, "b": b}:
             return f"{a} {'↛' if is_one_way(step) else '|'} {b}"
         case "heal", _:

@@ -28,7 +28,10 @@ LEGEND = (
 
 
 def render_trace(view: TraceView, name: str, trace: str, commands: Sequence[str]) -> str:
-    """Return the page of a stored trace. `trace`, the file's text, is embedded for download."""
+    """Return the page of a stored trace. `trace`, the file's text, is embedded for download.
+
+    `name` is the file's name, and `commands` are the shell commands that reproduce the trace.
+    """
     data = base64.b64encode(trace.encode()).decode()
     link = f'<a download="{escape(name)}" href="data:application/jsonl;base64,{data}">'
     markup = "".join(f"<code>{render_command(command)}</code>" for command in commands)
@@ -49,6 +52,7 @@ def svg(view: TraceView) -> str:
         f'<text x="{x}" y="16" font-weight="650">{escape(name)}</text>'
         for name, x in chart.x.items()
     )
+    # Move the chart down by 24 pixels, to leave room for the names.
     body = chart.svg().replace("<svg", '<svg y="24"', 1)
     size = f'width="{chart.width}" height="{chart.height + 24}"'
     top = f'<svg xmlns="http://www.w3.org/2000/svg" {size}><style>{stylesheet()}</style>'
@@ -66,11 +70,16 @@ def stylesheet() -> str:
 def render_page(
     view: TraceView, side: str, end: str, navigation: str = "", notice: str = ""
 ) -> str:
-    """Fill in the page template. `side`, `end` and `navigation` are already HTML."""
+    """Fill in the page template. `side`, `end` and `navigation` are already HTML.
+
+    `side` goes in the side panel, `end` after the last step, and `navigation` in the header.
+    `notice` is a warning in plain text. The chart is drawn twice, for wide and for narrow screens.
+    """
     lanes = len(view.lanes)
     last = view.last
     chart = fit_chart(view)
     narrow = max(60, min(100, 348 // max(1, lanes)))  # the pitch of the chart for small screens
+    # CSS variables, with which the stylesheet aligns the page with the chart.
     sizes = f"--lanes:{lanes};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
     sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
@@ -117,6 +126,7 @@ def legend(view: TraceView) -> str:
 
 def lane_headers(view: TraceView) -> Iterator[str]:
     """Yield the button above each lifeline."""
+    # More lanes leave room for fewer characters. A long name loses its middle.
     limit = 13 if len(view.lanes) <= 5 else 8
     for name in view.lanes:
         kind = view.kinds[name]

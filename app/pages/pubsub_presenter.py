@@ -65,8 +65,9 @@ class PubSubPagePresenter(PagePresenter):
     def __init__(self, trace: Trace) -> None:
         super().__init__(trace)
         self.config = config_of(trace)
+        # What the violation concerns, such as an event; messages that mention it are highlighted.
         self.subject = explanations.violation_subject(trace)
-        self.nodes = trace.system.presenter.nodes(trace.model, trace.vectors[0])
+        self.nodes = trace.system.presenter.nodes(trace.model, trace.vectors[0])  # initial states
         self.subscribers = [name for name, v in self.nodes.items() if isinstance(v, Subscriber)]
         self.code: dict[str, str] = {}  # the pseudocode lines that the rows so far execute
 
@@ -83,12 +84,14 @@ class PubSubPagePresenter(PagePresenter):
 
     def node_layout(self) -> NodePlacement:
         """Put the publishers to the left of the brokers, and the subscribers to the right."""
+        # The first slot of the initial state is the overlay: the tree of links between brokers.
         brokers = broker_order(cast(Overlay, self.trace.vectors[0][0]))
         publishers = [name for name, node in self.nodes.items() if isinstance(node, Publisher)]
         if self.config.protocol == OVERLAY:  # brokers then have no pub/sub state
             kinds = dict.fromkeys(brokers, "broker")
         else:
             kinds = {name: node_kind(node) for name, node in self.nodes.items()}
+        # A node is involved in the violation if the violation's text names it.
         words = re.findall(WORD, " ".join(self.violation_values.values()))
         return NodePlacement(
             kinds=kinds,
@@ -107,6 +110,7 @@ class PubSubPagePresenter(PagePresenter):
         # A retransmission timer belongs to the sending end of its link.
         actor_keys = ("broker", "subscriber", "publisher", "from")
         actor = next((arguments[key] for key in actor_keys if key in arguments), None)
+        # "hear", "miss" and "delay" receive, lose and postpone a heartbeat.
         consumes_message = step.message is not None or step.action in ("hear", "miss", "delay")
         link = tuple(arguments["link"].split("–")) if "link" in arguments else None
         sentences = [text for change in step.changes if (text := describe_change(change))]
@@ -127,7 +131,11 @@ class PubSubPagePresenter(PagePresenter):
         return tuple(build_arrow(message, self.subject) for message in messages)
 
     def topology(self, state: State) -> Topology:
-        """Return the overlay, the clients' locations and the next hops in a state."""
+        """Return the overlay, the clients' locations and the next hops in a state.
+
+        The overlay is the tree of links between brokers, and is the state's first slot. `hops` maps
+        each broker and subscriber to the neighbours through which the broker reaches it.
+        """
         overlay = cast(Overlay, state[0])
         brokers = [broker for broker, _ in overlay.parents]
         clients = [value for value in state if isinstance(value, Subscriber | Publisher)]
@@ -168,7 +176,9 @@ class PubSubPagePresenter(PagePresenter):
         return [replay, f"roamcheck check {' '.join(arguments)}"]
 
     def annotate(self, view: TraceView) -> TraceView:
+        """Return the view with the subscribers, the pseudocode and any undelivered event added."""
         values = self.violation_values
+        # A violation with these values reports an event that arrived either twice or never.
         is_about_delivery = "received" in values and "event" in values
         is_event_missing = is_about_delivery and self.trace.property != "no-duplicate"
         return replace(
@@ -199,6 +209,8 @@ def check_flags(config: ScenarioConfig) -> list[str] | None:
     if config.scenario.name not in bundled_scenarios():
         return None
     bundled = load_scenario(config.scenario.name)
+    # `free` holds the budgets of moves and faults. Flags can change only two of them, so the
+    # scenario must otherwise equal the bundled one.
     free = config.scenario.free
     adjusted = replace(bundled.free, losses=free.losses, repeats=free.repeats)
     if replace(bundled, free=adjusted) != config.scenario:
@@ -229,9 +241,15 @@ def check_flags(config: ScenarioConfig) -> list[str] | None:
 
 
 def collect_code_lines(step: TraceStep, code: dict[str, str]) -> tuple[str, ...]:
-    """Add the executed pseudocode lines to `code`, and return their keys, grouped by algorithm."""
+    """Add the executed pseudocode lines to `code`, and return their keys, grouped by algorithm.
+
+    Source lines of the published algorithms carry a tag, `# l.N`, that cites a line of the paper's
+    pseudocode. `code` maps a key such as "TR19 Alg. 6:13" to the Python source that implements that
+    line.
+    """
     by_algorithm: dict[str, set[int]] = {}
     for module, line in executed(step.step, step.before):
+        # A source line may cite several ranges of the paper; use the start of the first.
         for printed in executable_tags(module).get(line, ())[:1]:
             algorithm = f"{printed.paper} Alg. {printed.number}"
             by_algorithm.setdefault(algorithm, set()).add(printed.first)
@@ -245,9 +263,10 @@ def collect_code_lines(step: TraceStep, code: dict[str, str]) -> tuple[str, ...]
 
 def short_label(message: object) -> str:
     """Return an arrow's label: the kind of message and its subject, such as "PUB e1"."""
-    value = getattr(message, "message", message)
+    value = getattr(message, "message", message)  # unwrap a frame of an acknowledged link
     candidates = (getattr(value, name, None) for name in ("event", "filter", "subscriber"))
     subjects = [name for name in candidates if name][:1]
+    # Other messages list several subjects, as tuples that begin with a name.
     if not subjects:
         listed = getattr(value, "children", ()) or getattr(value, "others", ())
         listed = listed or getattr(value, "turned", ())
@@ -280,6 +299,7 @@ def describe_change(change: SlotChange) -> str | None:
     """Return a change as a sentence, or None if the drawing already shows it."""
     slot = change.slot
     description = change.description
+    # A slot with "→" in its name is a channel, whose messages are drawn as arrows.
     if slot == "(environment)" or "→" in slot or re.match(REDUNDANT_CHANGES, description):
         return None
     return str(change) if slot == "(overlay)" else f"{slot} {rewrite(description, CHANGE_REWRITES)}"

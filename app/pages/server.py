@@ -48,6 +48,9 @@ def serve(
     """Return a server on loopback, and the address of the page for `start`. Raises OSError.
 
     Pages show a notice once a file in `digests` has been edited.
+
+    `result` is the check whose model is explored. `start` is the execution to show first; by
+    default, the initial state.
     """
     token = token_urlsafe(12)
     explorer = Explorer(result, token, digests)
@@ -62,6 +65,7 @@ def serve(
 
 def parse_query() -> tuple[Execution, str]:
     """Return the execution and the selected property in the request's URL. Raises ValueError."""
+    # `run` is the step ids joined by dots, `from` the initial state's index, `of` the property.
     query = bottle.request.query
     steps = tuple(int(step) for step in query.run.split(".") if step)
     return Execution(steps, int(query.get("from") or 0)), query.of

@@ -21,11 +21,13 @@ PARSER = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 
 def host_name(node: str) -> str:
     """Return a distinct name without white space, which the parser does not allow in a host."""
+    # Percent-encode. "%" and "\" are encoded too, to keep names distinct; "" becomes "%".
     return escape_controls(re.sub(r"[\s%\\\ufeff]", lambda match: quote(match[0]), node)) or "%"
 
 
 def event_text(text: str) -> str:
     """Return one line that the parser cannot mistake for a host and its clock."""
+    # A word, one space and "{" would match the clock line, so the space is doubled.
     return re.sub(r"^(\S*) \{", r"\1  {", escape_controls(text))
 
 

@@ -43,10 +43,14 @@ class ModelAssertions:
     """A model under test. Each assertion returns `self`, so that they can be chained."""
 
     def __init__(self, item: pytest.Item, load: Callable[[], System], engine: EngineChoice) -> None:
+        """Store the arguments; the model is loaded and checked only when it is first needed.
+
+        `item` is the running test. `load` returns the model, and `engine` says how to check it.
+        """
         self._item = item
         self._load = load
         self._engine = engine
-        self.is_used = False
+        self.is_used = False  # a test that never uses its model fails
 
     @cached_property
     def system(self) -> System:
@@ -118,12 +122,15 @@ class ModelAssertions:
         result = self.result
         properties = result.model.properties if result.model else ()
         is_goal = any(p.name == name and p.kind is PropertyKind.REACHABILITY for p in properties)
+        # A reachability goal passes only if it was reached. Other passes are recorded, so that
+        # pytest's summary can say that they are not proofs.
         if result.stats.sampling is not None and result[name].undecided and not is_goal:
             self._item.user_properties.append((SAMPLED, name))
             return None
         return result.why_not_holds(name)
 
     def _why_not_violated(self, within: int | None, name: str) -> str | None:
+        """Return why property `name` is not violated within that many steps, or None if it is."""
         prop = self.result[name]
         problem = self.result.why_not_violated(name, within)
         if problem and prop.failed and not prop.shortest:  # a shorter trace may meet `within`
@@ -144,10 +151,14 @@ class ModelAssertions:
         return self
 
     def _trace_paths(self, name: str) -> Iterator[Path]:
-        """Yield the possible files for this test's counterexample; none without a trace folder."""
+        """Yield the possible files for this test's counterexample; none without a trace folder.
+
+        `name` is the property. After the first file come numbered ones, without end.
+        """
         folder = self._item.config.option.roamcheck_traces
         stem = re.sub(r"[^\w.+-]+", "-", self._item.nodeid).strip("-")
         stem = stem if stem.endswith(name) else f"{stem}.{safe_stem(name)}"
+        # File names are limited in length. The hash keeps shortened names distinct.
         if len(stem) >= MAX_STEM_LENGTH:
             stem = f"{stem[:60]}-{sha256(stem.encode()).hexdigest()[:8]}-{stem[-60:]}"
         if folder is not None and self.system.trace_files.stem is not None:
@@ -191,10 +202,11 @@ class LogAssertions:
     """Assertions about a folder of logs. They fail with the output of `validate`."""
 
     def __init__(self, item: pytest.Item, folder: Path, target: Target | None) -> None:
+        """`item` is the running test. `target` is the model, or None if the logs name their own."""
         self._item = item
         self.folder = folder
         self.target = target
-        self.is_used = False
+        self.is_used = False  # a test that never uses its logs fails
 
     @cached_property
     def result(self) -> ValidationResult:
@@ -209,6 +221,7 @@ class LogAssertions:
 
     def holds(self, *names: PropertyName) -> Self:
         """Assert that the run violates none of the properties; by default, no required one."""
+        # If no execution of the model was found to match the logs, fail with that reason.
         if self.result.verdict is Conformance.NONE or self.result.explanation.gave_up:
             self.is_a_run()
         known = [*(prop.name for prop in self.result.model.properties), NO_EXCEPTION]

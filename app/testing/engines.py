@@ -49,6 +49,7 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
     results = config.stash.setdefault(RESULTS, {})
     digest = system.digest()
     # Python code can depend on more than its sources, for example on a monkeypatched value.
+    # Only scenarios are cached: they are the models without a `required_target`.
     is_cacheable = digest is not None and system.trace_files.required_target is None
     key = digest, system.selected, choice
     if key in results:
@@ -82,6 +83,7 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         examples = defaults.roamcheck_examples or SamplingOptions().examples
         return api.search(system, examples=examples, seed=defaults.roamcheck_seed or 0)
     max_states = defaults.roamcheck_max_states if choice.max_states is None else choice.max_states
+    # Only a model whose state space may be infinite has a default limit.
     if max_states is None and system.default_max_states is not None:
         max_states = MAX_STATES_IF_UNBOUNDED
     debug = engine == "tabled" and (

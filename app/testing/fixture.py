@@ -51,11 +51,13 @@ class Checker:
     network = __call__
 
     def _load(self, options: Mapping[str, Any]) -> System:
+        """Load the model that the keyword "scenario" gives, restricted to any "properties"."""
         target = options.get("scenario")
         if target is None:
             raise UsageError("missing model: pass a Network, a file or a bundled scenario's name")
         if isinstance(target, str | os.PathLike):  # a file beside the test comes first
             beside = self._item.path.parent / target
+            # A target may be FILE.py:NAME. One without a suffix names a bundled scenario.
             if beside.suffix and beside.with_name(beside.name.partition(":")[0]).is_file():
                 target = beside
         system = api.load(target, **{key: options[key] for key in LOAD_OPTIONS if key in options})
@@ -128,6 +130,7 @@ def check_marker(item: pytest.Item) -> None:
         fail(item, "@pytest.mark.roamcheck(within=…) also needs violated=…")
     if holds:
         assertions.holds(*as_names(holds))
+    # `violated` may be a mapping from each property to its own limit on the trace's length.
     for name in as_names(violated):
         limit = violated[name] if isinstance(violated, Mapping) else None
         assertions.violated(name, within=within if limit is None else limit)

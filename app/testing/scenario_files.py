@@ -32,7 +32,12 @@ class ScenarioFile(pytest.File):
             raise self.CollectError(str(error)) from None
 
     def _items(self, scenario: Scenario, expectation: Expectation) -> Iterator[pytest.Item]:
-        """Yield a test for each property that is listed, or is required and applicable."""
+        """Yield a test for each property that is listed, or is required and applicable.
+
+        `expectation` is one entry of the file's `expect` table: a protocol, a set of readings
+        (interpretations of the papers), and the verdicts that it lists. A required property that is
+        not listed must hold.
+        """
         protocol = expectation.protocol
         readings = expectation.readings
         config = make_config(scenario, protocol=protocol, readings=readings)
@@ -58,6 +63,10 @@ class ScenarioItem(pytest.Item):
     def __init__(
         self, *, title: str, load: Callable[..., System], expected: Expected, **keywords: Any
     ) -> None:
+        """`title` heads the test's report, and `load` returns the scenario, ready to check.
+
+        `expected` names the property and its verdict. `keywords` are those of `pytest.Item`.
+        """
         super().__init__(**keywords)
         self.title = title
         self.load = load
@@ -87,6 +96,7 @@ class ScenarioItem(pytest.Item):
         )
 
     def is_met_in_ideal_world(self) -> bool:
+        """Return whether the verdict is as expected if both ends detect a disconnect at once."""
         result = ModelAssertions(self, partial(self.load, world="ideal"), EngineChoice()).result
         name = self.expected.property
         within = self.expected.within

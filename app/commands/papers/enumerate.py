@@ -152,7 +152,11 @@ def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def reject_enumeration_bounds(*used: str) -> None:
-    """Refuse the bounds of `--enumerate` in a call without it, except those that are `used`."""
+    """Refuse the bounds of `--enumerate` in a call without it, except those that are `used`.
+
+    `used` names the bounds that another option of this call reads. Options that cannot change a
+    verdict only get a warning.
+    """
     harmless = ("yes", "at_most")
     bounds = EnumerationOptions.__annotations__.keys() - {*harmless, *used}
     reject_options(bounds, "applies only with --enumerate")
@@ -205,6 +209,8 @@ def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
 
     bounds = to_bounds(options)
     constraints = tuple(parse_constraint(text) for text in options["where"])
+    # A large enumeration needs `--yes` or `--at-most`. Otherwise the estimate may stop at the
+    # limit.
     is_confirmed = options["yes"] or options["at_most"] is not None
     estimate = options["at_most"] or generator.estimate(
         bounds, constraints, limit=inf if is_confirmed else MAX_CANDIDATES
@@ -227,7 +233,11 @@ def scenario_name(size: ScenarioSize, number: int) -> str:
 
 
 def scenario_title(candidate: Candidate) -> str:
-    """Summarize the overlay, client placement, moves and their order in one line."""
+    """Summarize the overlay, client placement, moves and their order in one line.
+
+    `b2<b1` means that b1 is the parent of broker b2. `s1@b2` and `p1@b2` attach a subscriber and a
+    publisher to b2. The candidate counts nodes from 0, and names count from 1.
+    """
     overlay = " ".join(
         f"b{b + 1}" if parent == NONE else f"b{b + 1}<b{parent + 1}"
         for b, parent in enumerate(candidate.parents)
@@ -236,6 +246,7 @@ def scenario_title(candidate: Candidate) -> str:
         overlay += "; radio links: " + " ".join(f"b{u + 1}–b{v + 1}" for u, v in candidate.radio)
     clients = [f"s{s + 1}@b{b + 1}" for s, (b, _) in enumerate(candidate.subscribers)]
     clients += [f"p{p + 1}@b{b + 1}" for p, b in enumerate(candidate.publishers)]
+    # `candidate.before` orders pairs of indices into the moves, followed by the publications.
     units = [_format_move(kind, x, y) for kind, x, y in candidate.moves]
     units += [f"publish e{e + 1}" for e in range(candidate.size.events)]
     order = [f"{units[i]} before {units[j]}" for i, j in candidate.before]
@@ -370,6 +381,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
 
     code = run_enumeration(explore, options)
     seconds = monotonic() - start_time
+    # Reaching `--at-most` may have left scenarios out.
     complete = code is None and (
         options["at_most"] is None or summary.scenarios < options["at_most"]
     )
@@ -392,12 +404,17 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
 def write_examples(
     summary: BatchSummary, options: CheckOptions, folder: str | None
 ) -> dict[Cause, Path]:
-    """Save the shortest trace of each cause and return the paths by cause. Raises FileError."""
+    """Save the shortest trace of each cause and return the paths by cause. Raises FileError.
+
+    A cause groups the violations with the same property, failed condition and executed pseudocode
+    lines. The summary keeps an example scenario for each, which is checked again here to get its
+    trace.
+    """
     # Replay uses the unmodified algorithms, so a mutant's traces are not saved.
     if folder is None or not summary.causes or options["mutant"] is not None:
         return {}
     traces = TraceFolder(Path(folder))
-    saved = dict[str, dict[str, Path]]()
+    saved = dict[str, dict[str, Path]]()  # by scenario, then by property
     paths = {}
     limits = EngineOptions(
         max_states=options["max_states"], max_depth=options["max_depth"], reduce=False

@@ -149,7 +149,11 @@ def evaluate(
 def grid_points(
     names: Sequence[str], speeds: str, protocols: str, seeds: Sequence[int]
 ) -> list[grid.Point]:
-    """Return all runs, ordered by seed so that an interrupt leaves some results in every cell."""
+    """Return all runs, ordered by seed so that an interrupt leaves some results in every cell.
+
+    A cell of the results is one configuration (from `names`), speed and protocol. `speeds` and
+    `protocols` are separated by commas.
+    """
     axes = {
         "seed": ",".join(map(str, seeds)),
         "configuration": ",".join(names),
@@ -198,12 +202,14 @@ def print_medians(records: Sequence[Mapping[str, Any]]) -> None:
     previous = None
     order = list(CONFIGURATIONS)
     groups = group_by_cell(records)
+    # A cell is a (configuration, speed, protocol). Sort by configuration, then by speed.
     cells = sorted(groups, key=lambda cell: (order.index(cell[0]), float(cell[1])))
     for name, speed, protocol in cells:
         runs = groups[name, speed, protocol]
         label = f"{name}, {speed} m/s"
         rows.append(([label if label != previous else "", protocol], medians(runs)))
         previous = label
+        # The papers give results for only these two protocols.
         if protocol in ("mft-pubsub", "aodv") and (
             entry := published_metrics(name, speed, protocol)
         ):
@@ -235,7 +241,11 @@ def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Pat
 def plot_metric(
     records: Sequence[Mapping[str, Any]], key: str, label: str, logarithmic: bool
 ) -> Figure:
-    """Plot a metric's medians and quartiles, one panel per speed. Published values are dashed."""
+    """Plot a metric's medians and quartiles, one panel per speed. Published values are dashed.
+
+    `records` has one entry per run, with the metric under `key`. `label` and `logarithmic` describe
+    the y axis. The x axis lists the configurations (network sizes).
+    """
     from matplotlib.figure import Figure
 
     groups = group_by_cell(records)
@@ -256,6 +266,7 @@ def plot_metric(
             plot_quartiles(axes, samples, colour=f"C{number}", label=protocol)
             published = [published_metrics(name, speed, protocol) for name in names]
             values = [entry[key] for entry in published if entry and key in entry]
+            # The papers give results for only these two protocols.
             if protocol in ("mft-pubsub", "aodv") and len(values) == len(names):
                 axes.plot(
                     range(len(names)),

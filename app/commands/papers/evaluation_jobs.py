@@ -42,7 +42,12 @@ class Evaluation:
     reading: Mapping[str, str]
 
     def config_at(self, point: Point) -> ExperimentConfig:
-        """Return the configuration of one grid point. Raises UsageError."""
+        """Return the configuration of one grid point. Raises UsageError.
+
+        A point gives the configuration, speed, protocol and seed of one run. Its protocol may be
+        followed by a space and a set of readings (interpretations of ambiguous passages in the
+        papers). AODV has no readings.
+        """
         protocol, _, readings = point["protocol"].partition(" ")
         overrides = {} if protocol == "aodv" else self.reading
         return parse_config(
@@ -60,11 +65,16 @@ class Evaluation:
         for number, (key, point) in enumerate(by_key.items()):
             self.config_at(point)  # refuses an invalid point before any job runs
             seed = int(point["seed"])
+            # Seeds are stored as signed 64-bit integers.
             if seed.bit_length() > 63:
                 raise UsageError(f"a seed must be below 2**63, got {seed}")
             yield Job(key=key, number=number, payload=point, seed=seed, cost=RUN_SECONDS)
 
     def __call__(self, job: Job) -> Row:
+        """Simulate the run that `job` describes, and return its row for the result store.
+
+        The row has a column per metric, and the complete record as JSON under "result".
+        """
         point = job.payload
         config = self.config_at(point)
         record = run_record(config, int(point["seed"]))

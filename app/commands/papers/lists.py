@@ -77,7 +77,11 @@ def property_rows() -> list[dict[str, Any]]:
 
 
 def reading_rows() -> list[dict[str, Any]]:
-    """Return a row per reading. Its first value is the one printed in the paper."""
+    """Return a row per reading. Its first value is the one printed in the paper.
+
+    A reading is a choice between interpretations of an ambiguous passage. "amended" is its value in
+    the set of readings of that name.
+    """
     return [
         {
             "name": r.name,

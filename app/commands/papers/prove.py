@@ -119,6 +119,7 @@ def prove_all(
                 f" {', '.join(prover.PROVABLE)}"
             )
     values = parse_assignments(options["reading"], "--reading")
+    # Each protocol with its readings (interpretations of ambiguous passages) and their label.
     targets = [
         (name, *prover.select_readings(options["readings"], values, name))
         for name in prover.select_protocols(protocols, options["mutant"])
@@ -160,7 +161,11 @@ def exit_code(proofs: Sequence[Proof]) -> ExitCode:
 
 
 def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
-    """Print the verdicts, the scope and strengthening of the proofs, and any counterexamples."""
+    """Print the verdicts, the scope and strengthening of the proofs, and any counterexamples.
+
+    The scope lists the assumptions under which a proof is valid. The strengthening lists the extra
+    invariants that make a property inductive. `seconds` is the total time.
+    """
     from roamcheck.checker.proofs import arrow_links, next_hops
     from roamcheck.checker.proofs.formatting import format_counterexample
     from roamcheck.checker.proofs.induction import LINK_ASSUMPTION
@@ -182,6 +187,7 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
     ]
     report.table(("protocol", "readings", "property", "verdict", "paths", "s", "details"), rows)
     attempted = dict.fromkeys(p.property for p in proofs if p.verdict != "not-applicable")
+    # These two properties have scopes of their own. All the others ("local") share one.
     link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
     local = ", ".join(name for name in attempted if name not in link_scopes)
     if not attempted:
@@ -217,6 +223,8 @@ def verdict_details(proof: Proof) -> str:
     from roamcheck.checker.proofs.witness import Witness
 
     parts = [proof.reason] if proof.reason else []
+    # After a failed induction, the bundled scenarios are searched for a reachable violation.
+    # `reached` is the one that was found (a `Witness`), or says that none was.
     if isinstance(proof.reached, Witness):
         radio = "" if proof.reached.radio == "reliable" else f", radio = {proof.reached.radio}"
         parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}")

@@ -63,7 +63,11 @@ MAX_FAILURES = 20
 def parse_parameters(
     overrides: Mapping[str, str], protocol: str
 ) -> tuple[RadioParameters, Careful]:
-    """Return the radio parameters and AODV options after `--set`. Raises UsageError."""
+    """Return the radio parameters and AODV options after `--set`. Raises UsageError.
+
+    `overrides` maps names to unparsed values. Each is converted to the type of its default. The
+    options of the AODV routing protocol (`Careful`) are accepted only for that protocol.
+    """
     types = {
         field.name: type(getattr(RadioParameters(), field.name))
         for field in fields(RadioParameters)
@@ -92,7 +96,11 @@ def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
 
 
 def inapplicable_readings(protocol: str) -> dict[str, str]:
-    """Return the printed value of each reading that does not apply to `protocol`."""
+    """Return the printed value of each reading that does not apply to `protocol`.
+
+    A reading is an interpretation of an ambiguous passage in the papers. Its printed value follows
+    the text as published.
+    """
     return {r.name: r.printed for r in READINGS if not r.applies_to(protocol, by_messages=True)}
 
 
@@ -106,7 +114,12 @@ def warn_unused_readings(protocols: Iterable[str], overrides: Mapping[str, str])
 
 
 def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> Readings:
-    """Return the named set of readings with `overrides` applied. Raises ValueError."""
+    """Return the named set of readings with `overrides` applied. Raises ValueError.
+
+    A reading is an interpretation of an ambiguous passage in the papers. `label` names the set; the
+    default, "printed", follows the text as published. Protocols and readings that the radio
+    simulation cannot run are refused.
+    """
     if protocol not in PROTOCOLS:
         choices = ", ".join([*PROTOCOLS, "aodv"])
         raise UsageError(f"no protocol is called {protocol!r}; choose from {choices}")
@@ -148,7 +161,12 @@ def parse_config(
     overrides: Mapping[str, str],
     mutant: str | None = None,
 ) -> ExperimentConfig:
-    """Validate the command's options and return their configuration. Raises ValueError."""
+    """Validate the command's options and return their configuration. Raises ValueError.
+
+    `name` is a configuration of the papers' evaluation, such as "C8". `readings` names a set of
+    interpretations of the papers' ambiguous passages, and `reading` overrides single ones.
+    `overrides` are the `--set` parameters. `mutant` names a bug to inject.
+    """
     if name not in CONFIGURATIONS:
         raise UsageError(f"no configuration {name!r}; choose from {', '.join(CONFIGURATIONS)}")
     world, aodv_options = parse_parameters({"speed": speed, **overrides}, protocol)
@@ -185,7 +203,7 @@ def run_experiment(
         algorithms=None if config.mutant is None else apply(config.mutant),
         careful=config.aodv_options,
     )
-    while run.advance(10.0):
+    while run.advance(10.0):  # simulated seconds between progress reports
         progress(run.now)
         check_interrupt()
     return run
@@ -259,6 +277,10 @@ def diagnose(
     """Check the moves around each delivery failure, and save the first counterexample.
 
     Returns None if no failure can be reproduced without the radio's losses.
+
+    A failure is an event that the simulated `run` lost or duplicated. The node movements just
+    before and after its publication become a small scenario, in windows of growing size, which is
+    model checked. The scenario and its trace are saved in `folder` under the name `stem`.
     """
     brokers = [name for name in run.names if name.startswith("b")]
     for failure in run.delivery_failures()[:MAX_FAILURES]:

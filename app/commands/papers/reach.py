@@ -30,6 +30,9 @@ def reach_all(
     """Run the query on each scenario, then exit.
 
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
+
+    The query asks Z3 for an execution that meets the condition `text`. `json_to`, `traces` and
+    `tell` are the values of `--json`, `--traces` and `--tell`.
     """
     lines = report.JsonLines(json_to)
     folder = trace_folder(traces, lines)
@@ -58,7 +61,12 @@ def reach_one(
     tell: str,
     options: SearchOptions,
 ) -> ExitCode:
-    """Run the query on one scenario. Bad input is reported without stopping the others."""
+    """Run the query on one scenario. Bad input is reported without stopping the others.
+
+    The query asks Z3 for an execution of the scenario `name` that meets the condition `text`. The
+    execution is saved in `folder`, if there is one, and printed unless `tell` is "none". `lines`
+    receives the JSON result.
+    """
     from roamcheck.checker.explorer.reach import query as search
 
     start_time = monotonic()

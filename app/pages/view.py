@@ -87,7 +87,7 @@ class TraceView:
     subject: str = ""  # the event that the violation concerns
     selected_subscriber: str | None = None  # the subscriber whose next hops are shown
     subscribers: tuple[str, ...] = ()
-    code: Mapping[str, str] = field(default_factory=dict)  # "TR19 Alg. 6.13": its text
+    code: Mapping[str, str] = field(default_factory=dict)  # "TR19 Alg. 6:13": its text
     next_rows: tuple[Row, ...] = ()  # steps that may come next
 
     @property

@@ -95,6 +95,7 @@ class Node:
         effects = handler_effects("choose")
         if effects.event not in MAY_BRANCH:
             effects.refuse(f"choose() is allowed only in {', '.join(MAY_BRANCH)}")
+        # A choice is recorded as an index, which must mean the same option in every process.
         if isinstance(options, set | frozenset):
             options = sorted(set(options), key=effects.sort_key)
         items: list[T] = take_bounded(options, "the argument of choose()", "options")
@@ -238,6 +239,7 @@ def initialize(
     before = attributes(node)
     for name in before.keys() - vars(node).keys():  # __slots__
         object.__delattr__(node, name)
+    # A crash loses all attributes and timers. The durable attributes are put back below.
     vars(node).clear()
     vars(node)["name"] = effects.name
     effects.timers.clear()
@@ -269,6 +271,7 @@ def run_handler(
     effects.running = tuple(effects.timers)
     result = with_effects(effects, event, lambda: handler(node, *arguments))
     if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
+        # Closing it avoids the warning that it was never awaited.
         if isinstance(result, CoroutineType):
             result.close()
         effects.refuse("is a generator or `async def`: write a plain method, and use self.choose")

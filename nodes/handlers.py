@@ -64,6 +64,7 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
         raise
     if guard.is_needed:
         guard.verify(where)
+    # A second call tests determinism. A new lambda or sentinel would differ on each call.
     should_repeat = guard.shared.should_repeat() or has_new_objects(outcomes, known_objects)
     if has_sets:
         outcomes = outcomes_in_any_order(where, node, order, outcomes, should_repeat)
@@ -141,6 +142,7 @@ def outcomes_in_any_order(
         return are_reordered and agree(results, where.event in MAY_BRANCH)
 
     results, is_complete = try_orders(call_on_views(where, node), is_broadcast)
+    # No set order had to be chosen.
     if len(results) == 1:
         if should_compare:
             require_repeatable(where, native, results[0])
@@ -150,6 +152,7 @@ def outcomes_in_any_order(
         if is_complete:
             raise order_error(where, "but only start, receive and timeout may have alternatives")
         raise order_error(where, f"which has more than {MAX_ORDERS} orders")
+    # An empty list of outcomes means LATER.
     if any(results) and not all(results):
         raise order_error(where, "which decides whether it returns LATER")
     merged = [*results[0]]
@@ -186,6 +189,7 @@ def handler_error(
     where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], error: BaseException
 ) -> BaseException:
     """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
+    # `where` reads "node.handler(arguments)".
     name = str(where).partition("(")[0].rpartition(".")[2]
     # A `returned` handler that sends the message again is called again, without end.
     is_bounce_loop = isinstance(error, RecursionError) and name == "returned"

@@ -140,6 +140,7 @@ class NodeState:
         where = HandlerCall(me, event, arguments, connection)
         before = self.node
         links = self.links
+        # Without an optional handler, the event is consumed and changes nothing.
         if method_of(before, event) is None:
             if event in REQUIRED_HANDLERS:
                 kind = node_class(before).__name__
@@ -154,6 +155,8 @@ class NodeState:
                 kind = type(before).__name__
                 raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
             try:
+                # States must be hashable. Only on failure is the mutable part located, for the
+                # message.
                 hash((node, sends))
             except TypeError:
                 for value in (node, *sends):

@@ -71,6 +71,7 @@ def takes_connection(function: Callable[..., object]) -> bool:
 
 def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Outcome]:
     """Normalize a handler's return value to a list of (node, sends); empty if it defers."""
+    # Tested first, since the node may itself be a tuple.
     if type(answer) is type(node):
         return [(answer, ())]
     if answer is LATER:
@@ -80,6 +81,7 @@ def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Out
     if isinstance(answer, GeneratorType):
         return [
             outcome
+            # A generator that yields nothing counts as returning None: the node is unchanged.
             for alternative in collect_alternatives(answer, where) or [None]
             for outcome in parse_outcomes(alternative, node, where)
         ]
@@ -87,6 +89,7 @@ def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Out
         if isinstance(answer, CoroutineType):
             answer.close()
         raise ModelError(f"{where} is asynchronous; write `def` instead of `async def`")
+    # Taken as the next node. `NodeState.react` reports it if its type is wrong.
     if type(answer) is not tuple:
         return [(answer, ())]
     if len(answer) != 2:
@@ -128,6 +131,8 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     elif isinstance(sends, str) or not isinstance(sends, Iterable):
         raise ModelError(f"{where} sends {sends!r}; expected a list of (to, message)")
     items = tuple(sends if type(sends) in (list, tuple) else take_bounded(sends, where, "sends"))
+    # A set has no reproducible order, so sort it. For two sends to the same receiver, that would be
+    # an arbitrary choice, so they are refused.
     if type(sends) is set or type(sends) is frozenset:
         items = tuple(sorted(items, key=identity))
         receivers = [send[0] for send in items if isinstance(send, tuple) and send]

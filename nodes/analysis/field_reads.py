@@ -54,6 +54,7 @@ def fields_behind(attributes: Iterable[str], kind: Any) -> tuple[str, ...] | Non
     flow = NodeFlow()
     fields: set[str] = set()
     flow.attributes.update(attributes)
+    # Following a method adds the attributes that it reads, so repeat until none is new.
     while pending := flow.attributes - fields:
         name = min(pending)
         fields.add(name)  # also a method, which an instance attribute may shadow

@@ -109,6 +109,7 @@ class NodeFlow:
         self.calls += 1
         if self.depth > MAX_DEPTH or self.calls > MAX_CALLS:
             raise Escapes
+        # Reflection, such as `locals()`, can reach a node unseen. Async code is not modelled.
         if REFLECTION & {*code.co_names} or code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
             raise Escapes
         result = CallAnalysis(self, code, variables, namespace).result()
@@ -206,6 +207,8 @@ class CallAnalysis:
             pending.remove(index)
             for target, stack in self.successors(index, stacks[index]):
                 known = stacks.get(target, stack)
+                # All paths to an instruction have one stack height, unless the analysis has gone
+                # wrong.
                 if len(known) != len(stack):
                     raise Escapes
                 if (joined := [*map(join, known, stack)]) != stacks.get(target):
@@ -262,6 +265,7 @@ class CallAnalysis:
             case "LOAD_CONST":
                 stack.append(self.constant(op.argval))
             case "LOAD_GLOBAL":
+                # Before a call, this load and the next also push a padding entry, NULL.
                 stack += [look_up(self.namespace, op.argval), *[Marker.NULL] * (growth - 1)]
             case "LOAD_ATTR" | "LOAD_METHOD":
                 stack += [self.flow.attribute(stack.pop(), op.argval), *[Marker.NULL] * growth]
@@ -334,10 +338,12 @@ class CallAnalysis:
         """Load or store variables. From Python 3.13 on, one instruction may name two."""
         names = op.argval if isinstance(op.argval, tuple) else (op.argval,)
         accesses = VARIABLE_ACCESS.findall(op.opname)
+        # An instruction that the pattern does not know.
         if len(accesses) != len(names):
             raise Escapes
         for name, (verb, mode) in zip(names, accesses, strict=True):
             is_cell = mode != "DEREF" and name in self.code.co_cellvars + self.code.co_freevars
+            # An inlined comprehension saves the variable here, and stores it back afterwards.
             if mode == "FAST_AND_CLEAR":
                 stack.append(Marker.SAVED)
             elif verb == "LOAD":  # a cell goes into a closure; see `call_nested`

@@ -133,6 +133,7 @@ def element(shape: Shape) -> Shape:
         return shape.item
     if isinstance(shape, Parts):
         return reduce(join, shape.parts)
+    # Iterating over `net.nodes` yields only names.
     if shape is not Tracked.NODES_BY_NAME:
         require_untracked(shape)
     return None
@@ -145,6 +146,7 @@ def library_result(function: Any, arguments: list[Shape], keywords: Iterable[str
     shapes, and `keywords` are the names of the keyword arguments. Raises Escapes unless the
     function only rearranges or counts nodes, without looking into them.
     """
+    # These keywords of zip, enumerate and combinations do not affect where the nodes are.
     if not arguments or set(keywords) - {"strict", "start", "r"}:
         raise Escapes
     if function in (zip, product):

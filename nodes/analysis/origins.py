@@ -58,12 +58,14 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     package = top_level(name)
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER
+    # Tested before the package's name, since a user's file may be named like a library.
     if isinstance(file, str) and file.endswith(".py") and is_user_path(file):
         return Origin.USER
     if package in DIAGNOSTIC_PACKAGES:
         return Origin.DIAGNOSTIC
     if package in sys.stdlib_module_names or package in GENERAL_PACKAGES:
         return Origin.STANDARD
+    # A module without a file was defined interactively or dynamically.
     return Origin.LIBRARY if file else Origin.USER
 
 

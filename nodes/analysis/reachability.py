@@ -154,6 +154,7 @@ class Scan:
         watch = AttributeWatch(f"{kind.__module__}.{kind.__qualname__}", kind, vars)
         self.watches.append(watch)
         for path, value in watch.members():
+            # Of the double-underscore names, only methods count; the rest is metadata.
             if callable(value) or type(value) in WRAPPERS or not path.endswith("__"):
                 self.add_variable(path, value)
         self.queue.extend(("", base) for base in (*kind.__bases__, type(kind)))
@@ -165,6 +166,7 @@ class Scan:
         if not origin_of(function.__globals__).is_checked:  # such as singledispatch
             self.queue.extend((path, vars(function).get(n)) for n in ("__wrapped__", "registry"))
             return
+        # A library's function is watched only if it already has attributes.
         if origin_of(function.__globals__) is Origin.USER or vars(function):
             watch = AttributeWatch(path, function, vars)
             self.watches.append(watch)
@@ -173,6 +175,7 @@ class Scan:
             self.add_variable(f"{path}.{name}", value)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             self.add_variable(f"{path}.{name}", *read_cell(cell))
+            # Watch the cell too, since `nonlocal` can rebind the variable.
             if not self.is_harmless(f"{path}.{name}"):
                 self.queue.append((f"{path}.{name}", cell))
         self.visit_code(code, function.__globals__)
@@ -275,5 +278,6 @@ def imported_modules(code: CodeType, namespace: dict[str, Any]) -> Iterator[obje
         is_internal = level or top_level(name) == top_level(str(namespace.get("__name__")))
         if is_internal or (origin_of(namespace) is Origin.USER and module_origin(name).is_checked):
             with suppress(Exception, SystemExit):  # the handler will raise it again
+                # For `import a.b` this returns the package `a`, so the module itself follows.
                 yield __import__(name, namespace, None, members, level)
                 yield None if level else sys.modules.get(name)

@@ -154,12 +154,14 @@ class Body:
             case ast.Starred(value=value) | ast.YieldFrom(value=value):
                 return self.iterate(value, self.visit(value))
             case ast.Subscript(value=value, slice=index):
+                # Both are visited for their findings; the result is a member of `value`.
                 return max(self.visit_all([value, index])[0] - 1, 0)
             case ast.BinOp():
                 return self.visit_operator(node)
             case ast.BoolOp(values=values):
                 return max(self.visit_all(values))
             case ast.IfExp():
+                # The result is one of the two branches, never the test.
                 return max(self.visit_all([node.test, node.body, node.orelse])[1:])
             case ast.NamedExpr(target=target, value=value):
                 self.assign(target, taint := self.visit(value))
@@ -290,6 +292,7 @@ class Body:
             return max([receiver, is_unbound, *(arguments if name.endswith("copy") else ())])
         if owner and name in STORING | FETCHING | {"values", "items"}:
             return max(result, self.access_container(name, owner, receiver, arguments))
+        # A class is assumed only to store its arguments; these two iterate over theirs.
         is_constructor = name[:1].isupper() and name not in ("Counter", "OrderedDict")
         if is_blind or callees or is_constructor:
             return result
@@ -304,6 +307,7 @@ class Body:
         a set taints the container.
         """
         if method in ("values", "items"):
+            # `items` adds a level, since each value is inside a (key, value) pair.
             return wrapped([taint]) if method == "items" else taint
         # Outside a loop, `setdefault(key, set()).add(x)` makes a set with only one order.
         if method in STORING and taint != SET and (method != "setdefault" or self.loops):
@@ -341,6 +345,7 @@ class Body:
             case ast.Subscript(value=container):
                 self.store(container, taint)
             case ast.Tuple(elts=parts) | ast.List(elts=parts):
+                # `(x,) = members` needs a single member, so it reveals no order.
                 member = self.iterate(target, taint) if len(parts) > 1 else max(taint - 1, 0)
                 for part in parts:
                     self.assign(part, member)

@@ -30,7 +30,7 @@ def usage_in(frame: FrameType, allows_calls: bool = True) -> Usage:
     """
     code = frame.f_code
     usage, builtin = usage_at(code, code.co_filename, frame.f_lasti, allows_calls)
-    # By a name of the user's.
+    # A variable of the user's may hide the built-in, such as `sorted`, that the answer relies on.
     is_shadowed = builtin in frame.f_globals or builtin in code.co_varnames + code.co_freevars
     return Usage.UNKNOWN if is_shadowed else usage
 

@@ -87,6 +87,7 @@ def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
             continue
         queue += ast.iter_child_nodes(node)
         if isinstance(node, ast.FunctionDef):
+            # A code object's first line is that of its first decorator.
             line = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
             index.setdefault((node.name, line), []).append(node)
         elif isinstance(node, ast.Lambda):

@@ -48,6 +48,7 @@ def external_name(function: Any) -> str | None:
     name = function.__name__
     owner = getattr(function, "__self__", None)
     if isinstance(owner, ModuleType):
+        # Name it as users write it: `posix.open` is "os.open", and `_io.open` is "open".
         module = owner.__name__.lstrip("_")
         prefix = {"posix": "os.", "nt": "os.", "io": "", "builtins": ""}.get(module, f"{module}.")
         return prefix + name if name in FUNCTIONS.get(module, ()) else None
@@ -88,6 +89,7 @@ def is_seeding_from_system(frame: FrameType) -> bool:
     """Return whether the frame is `Random.seed(a=None)`, which takes the system's entropy."""
     if frame.f_globals.get("__name__") != "random" or frame.f_locals.get("a") is not None:
         return False
+    # Find the first caller outside the `random` module.
     while frame.f_back and frame.f_globals.get("__name__") == "random":
         frame = frame.f_back
     return frame.f_globals.get("__name__") != "copy"  # which overwrites the state at once

@@ -131,6 +131,7 @@ def external_uses(
             continue
         if any(value is other for other in (os.environ, os.getenv, os.putenv)):
             yield ENVIRON, node.lineno
+        # The hook sees a direct call. A function that is passed on may be called from C.
         elif is_hidden_call(value) or (is_external(value) and node not in called | assigned):
             yield INDIRECT, node.lineno
 

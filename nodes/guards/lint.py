@@ -43,6 +43,7 @@ def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str
             and name not in exempt
             and not name.startswith("__")
         ):
+            # Two kinds of resemblance: a typo (`recieve`), and a prefix (`on_receive`).
             similar = get_close_matches(name, METHODS, n=1, cutoff=0.8)
             stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
             missing = [

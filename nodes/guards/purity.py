@@ -83,6 +83,7 @@ class Guards:
         executed = self.executed
 
         def hook(frame: FrameType, event: str, function: Any) -> None:
+            # "call" is a call of Python code. For "c_call", `function` is the C function.
             if event == "call":
                 if id(frame.f_code) not in executed:
                     self.enter(frame)
@@ -103,6 +104,7 @@ class Guards:
         code = frame.f_code
         origin = origin_of(frame.f_globals)
         if code is IMPORT_CODE:  # an import may add to registries, once
+            # A module that is loaded already runs no code. For a new one, accept what it changes.
             if (name := frame.f_locals["name"]) in sys.modules:
                 skip_frame(frame, lambda: None)
             else:

@@ -117,6 +117,7 @@ class SharedState:
             else:
                 deferred += watch.cost()
         # Spread over this many calls, the deferred watches add about a quarter of the budget.
+        # 8 is the shortest interval. 0 means that every watch is compared after every call.
         self.interval = 8 + 4 * deferred // COST_PER_CALL if deferred else 0
 
     def is_full_comparison_due(self) -> bool:
@@ -142,6 +143,7 @@ class SharedState:
 
     def is_harmless(self, path: str) -> bool:
         """Return whether `harmless` names the variable or its owner, with or without the module."""
+        # With a dot around each component, including "[key]", only whole components match.
         dotted = f".{path.replace('[', '.[')}."
         return any(f".{name.replace('[', '.[')}." in dotted for name in self.harmless)
 
@@ -178,6 +180,7 @@ class SharedState:
 def is_boilerplate(watch: Watch) -> bool:
     """Return whether a watch covers a part of a definition that programs hardly ever assign to."""
     target = watch.target
+    # A closure variable that holds a function, as in a decorator. `recorded` is (its value,).
     if type(target) is CellType:
         return callable(watch.recorded[0])
     if type(target) is FunctionType:

@@ -50,12 +50,14 @@ def patches(kind: type[Node], path: str, references: References) -> Iterator[Pat
     try:
         owner = resolve_name(prefix)
         function = getattr(owner, name)
+        # From a class, take the raw descriptor, so that a static method is restored as one.
         original = getattr_static(owner, name) if isinstance(owner, type) else function
         setattr(owner, name, original)  # fails now if the attribute is read-only
     except (ImportError, AttributeError, TypeError, ValueError) as error:
         raise ModelError(f"{kind.__name__}.stubs: cannot replace {path!r}: {error}") from None
     replacement = dispatcher(function, kind.stubs[path])
     references.add_constant(f"stub of {path}", replacement)  # a node may store the function
+    # As a plain function on a class, the replacement would receive the instance as well.
     is_static = isinstance(original, staticmethod | classmethod)
     yield Patch(owner, name, original, staticmethod(replacement) if is_static else replacement)
     for module_name in importers(kind, prefix):

@@ -39,6 +39,7 @@ def node_class_errors(kind: type[Node]) -> Iterator[str]:
     for event in sorted(defined):
         parameters = ", ".join(filter(None, ("self", handlers[event])))
         try:
+            # `bind` fills in the optional `connection` parameter. None stands for the sender.
             handler = HandlerCall(name, event, arguments=(None,)).bind(getattr(kind, event))
             signature(handler).bind(*parameters.split())  # one dummy argument per parameter
         except TypeError:

@@ -96,6 +96,7 @@ class Watch:
 
     def members(self) -> Iterator[tuple[str, object]]:
         """Yield the recorded members that may have state of their own, with their paths."""
+        # `read_opaque` records only atoms, and atoms have no state.
         if self.read is read_opaque or ATOMS.issuperset(map(type, self.recorded)):
             return
         half = len(self.recorded) // 2  # of a dict, the keys come first and then the values
@@ -136,6 +137,7 @@ class AttributeWatch(Watch):
             old, new = before.get(name, UNSET), after.get(name, UNSET)
             if name in INTERPRETER_CACHES or is_same(old, new):
                 continue
+            # Binding a module on first use is not a change of state.
             is_lazy_import = isinstance(new, ModuleType) and (old is None or old is UNSET)
             if not is_lazy_import and self.is_relevant(str(name), old, new):
                 yield f"{self.path}.{name}", format_change(old, new)
@@ -150,7 +152,7 @@ class GlobalsWatch(AttributeWatch):
     """Watches only those globals of a module that the checked code names."""
 
     def __init__(self, namespace: dict[str, Any]) -> None:
-        self.names: dict[str, None] = {}
+        self.names: dict[str, None] = {}  # the watched globals, as an ordered set
         super().__init__(str(namespace.get("__name__")), namespace, self.select)
 
     def select(self, namespace: dict[str, Any]) -> dict[str, Any]:

@@ -83,6 +83,7 @@ def mapping_adapter(base: Any) -> Adapter:
     def fill(value: Any, content: Sequence[Any]) -> None:
         base.clear(value)
         items = zip(content[1::2], content[2::2], strict=True)
+        # An OrderedDict keeps its order in a list of its own, which `dict.update` would bypass.
         if base is OrderedDict:
             for key, item in items:
                 base.__setitem__(value, key, item)
@@ -246,6 +247,7 @@ def read_generator(generator: Any) -> Iterable[Any]:
     frame = getattr(generator, FRAMES[type(generator)])
     if frame is None:
         return ()
+    # These describe the frame itself, and are not values that the generator holds.
     skipped = {id(part): part for part in (frame, frame.f_code, frame.f_locals)}
     parts = [part for part in gc.get_referents(generator) if id(part) not in skipped]
     # The exception being handled comes last. It changes from absent to None when any callee, even

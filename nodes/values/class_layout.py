@@ -54,6 +54,7 @@ def class_layout(kind: Any) -> ClassLayout:
     """Return the layout of a class, which depends mostly on its nearest base written in C."""
     base = kind = SUBSTITUTES.get(kind, kind)
     is_program = issubclass(kind, PROGRAM_TYPES)
+    # A Fraction or a path caches results in its attributes. Its pickled state omits them.
     if package(kind) in PYTHON_VALUE_MODULES and is_standard(kind) and has_value_hash(kind):
         adapter = pickle_adapter(kind, needs_trial=False)
         return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, is_program=is_program)
@@ -93,6 +94,7 @@ def default_adapter(base: type) -> Adapter:
     If its instances are no larger than plain objects, it has no hidden state. Otherwise the pickle
     protocol is the only way to read that state.
     """
+    # The fields of a built-in exception are read as slots, so they are not hidden state.
     if issubclass(base, BaseException):
         is_plain = package(base) == "builtins" or storage(base) <= storage(BaseException)
     else:
@@ -116,6 +118,7 @@ def is_native(kind: Any) -> bool:
         return True
     if getattr(vars(kind).get("__new__"), "__self__", None) is kind:  # its __new__ is written in C
         return True
+    # Without `__slots__`, only C code can make an instance larger than one of its base.
     return "__slots__" not in vars(kind) and storage(kind) > storage(kind.__base__)
 
 

@@ -33,8 +33,10 @@ def has_current_hashes(base: Any, table: Any) -> bool:
     """Return whether every key is stored under its present hash. `base` is the table's C type."""
     is_dict = issubclass(base, dict)
     keys = [*(dict if is_dict else base).__iter__(table)]
+    # Strings, integers, classes and the like keep their hash.
     if ATOMS.issuperset(map(type, keys)) or all(isinstance(key, (type, Enum)) for key in keys):
         return True
+    # A new set hashes the keys afresh, so a key with an outdated hash is left in the difference.
     if not is_dict:
         return not base.difference(table, {*keys})
     if type(table).__iter__ is dict.__iter__:  # then both copies take over the stored hashes

@@ -72,6 +72,7 @@ def identity(value: Any) -> str:
         text = (encoders.get(kind) or encoders.setdefault(kind, _encoder(kind)))(value)
     except RecursionError:
         raise NestingError("a value in the state is nested too deeply; use a flat tuple") from None
+    # Only the encoding of an immutable value stays valid, so only that is cached.
     if MUTABLE not in text:
         _recent_bytes += len(text) + ENTRY_BYTES
         if _recent_bytes > CACHE_BYTES:
@@ -194,7 +195,7 @@ def is_standard(definition: Any) -> bool:
     """Return whether a class, function or module belongs to the standard library."""
     name = definition.__name__ if isinstance(definition, ModuleType) else definition.__module__
     # A class that was created dynamically claims one of these modules, but is not found in it.
-    if name in ("types", "abc") and isinstance(definition, type):  # or was created dynamically
+    if name in ("types", "abc") and isinstance(definition, type):
         return hasattr(sys.modules[name], definition.__name__)
     return str(name).partition(".")[0] in sys.stdlib_module_names
 
@@ -313,6 +314,7 @@ def _encoder(kind: Any) -> Encoder:
     tag = _reference(kind)
     if issubclass(kind, Enum):  # a combination of flags may have no name
         return lambda value: f"{tag}.{identity(value._name_ or value._value_)}"
+    # Such an instance equals only itself, so its address is part of the state.
     if kind.__eq__ is object.__eq__:
         if is_standard(kind):  # a function, sentinel, logger or lock
             return _reference
@@ -331,9 +333,10 @@ def _encoder(kind: Any) -> Encoder:
 def _reduced(value: Any) -> str:
     """Encode a library value, such as a Decimal or a date, by the parts that pickle would store."""
     try:
-        parts = value.__reduce_ex__(2)
-    except TypeError:
+        parts = value.__reduce_ex__(2)  # 2 is the pickle protocol
+    except TypeError:  # it cannot be pickled, so only its address tells it apart
         return _reference(value)
+    # A string is the name of the global that holds the value.
     if isinstance(parts, str):
         return repr(parts)
     arguments_and_state = parts[1:3]

@@ -83,9 +83,11 @@ class References:
             if type(part) in SCALARS:
                 continue
             layout, _ = self.describe(type(part))
+            # Skip what has a name already, either as a constant or as code.
             if id(part) in self.constants or (layout.is_program and self.term(part)):
                 continue
             path = path if len(path) <= MAX_NAME else f"{name}#{digest(path)}"
+            # A part without identity, such as a tuple, may be copied, so it needs no name.
             if layout.has_identity:
                 self.constants[id(part)] = REFERENCE, self._register(path, part)
                 if self.is_searching:
@@ -122,6 +124,7 @@ class References:
             return REFERENCE, name
         if isinstance(item, ModuleType):
             return self._define(MODULE + self._aliases.get(item.__name__, item.__name__), item)
+        # A built-in method that is bound to an object, such as `items.append`, is data.
         if isinstance(item, BuiltinFunctionType) and not isinstance(
             item.__self__, ModuleType | None
         ):
@@ -132,6 +135,7 @@ class References:
         """Return the named code of a closure."""
         code = function.__code__
         namespace = function.__globals__
+        # Try a walk of its module first. Failing that, "?:" marks a name for this process only.
         if (key := (id(code), id(namespace))) not in self._codes:
             self._index(str(namespace.get("__name__")))
         if key not in self._codes:
@@ -147,6 +151,8 @@ class References:
             if module and module not in sys.modules:
                 with suppress(ImportError):  # another process imported it in a handler
                     import_module(module)
+            # What a lookup cannot find, such as a lambda, is named by `_index`, which walks the
+            # module.
             if (item := self._find(name)) is not None:
                 return self.objects.setdefault(name, item)
             self._index(module)
@@ -175,6 +181,7 @@ class References:
                 self._aliases.setdefault(module_name(item), f"<model {len(self._aliases)}>")
             if isinstance(item, ModuleType):
                 self.term(item)
+            # A library definition that can be imported by its name is left until it is met.
             elif is_own or self._find(":".join(origin(item))) is not item:
                 self._define(origin(item)[1], item)
         for item in items:
@@ -212,6 +219,7 @@ class References:
 
     def _index(self, module: str) -> None:
         """Name the definitions of a library module that cannot be imported, such as lambdas."""
+        # The user's modules, which are the keys of `_aliases`, were walked from the roots.
         if module in self._indexed or module in self._aliases or module not in sys.modules:
             return
         self._indexed.add(module)
@@ -348,6 +356,7 @@ def singletons(layout: ClassLayout) -> Iterator[tuple[str, Any]]:
     """
     kind = layout.kind
     module = str(kind.__module__)
+    # A timezone is compared by value, but code also tests `tz is UTC`.
     is_special = (layout.has_identity and module != "builtins") or kind.__name__ == "timezone"
     if is_special and not layout.is_program and is_unscanned(kind):
         for name, item in sorted(getattr(sys.modules.get(module), "__dict__", {}).items()):

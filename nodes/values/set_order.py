@@ -75,6 +75,7 @@ class Schedule:
     def successor(self) -> Schedule | None:
         """Return the next schedule in depth-first order, once this one has run."""
         for depth in reversed(range(len(self.widths))):
+            # Advance the last choice that has an untried option. Later choices start again from 0.
             if self.choices[depth] + 1 < self.widths[depth]:
                 return Schedule([*self.choices[:depth], self.choices[depth] + 1])
         return None
@@ -92,10 +93,12 @@ class SetView(frozenset[Any]):
         """Iterate in the schedule's order, or in sorted order if the caller cannot observe it."""
         schedule = SCHEDULE.get()
         members = [*frozenset.__iter__(self)]
+        # No orders are being explored, or there is only one.
         if schedule is None or len(members) < 2:
             return iter(members)
         kinds = {*map(type, members)}
         key = identity(self)
+        # Mixed or other types may lack a total order, so they are sorted by their encodings.
         members.sort(key=None if kinds in ({int}, {str}) else identity)
         usage = usage_in(sys._getframe(1))
         # The caller is an expression such as `sorted(members)`, so one order is enough.
@@ -152,6 +155,7 @@ def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
         return value
     if not is_node:
         encoding = identity(value)
+        # The encoding marks a back-reference in this way, and each frozenset with SET.
         is_cyclic = f"{MUTABLE}^" in encoding
         if SET not in encoding or is_cyclic or kind.__eq__ is object.__eq__:
             return value
@@ -163,6 +167,8 @@ def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
             return kind([convert_sets(part, target) for part in value])
         if kind is dict:
             return dict(convert_sets(item, target) for item in value.items())
+    # What remains is copied attribute by attribute. Other built-in and standard types may hold
+    # state elsewhere, so they are returned as they are.
     if isinstance(value, tuple):
         copy = tuple.__new__(kind, [convert_sets(part, target) for part in tuple.__iter__(value)])
     elif kind.__new__ is object.__new__ and (is_dataclass(kind) or not is_standard(kind)):

@@ -46,6 +46,7 @@ class SetOrders:
         members.sort(key=None if kinds in ({int}, {str}) else self.effects.sort_key)
         if caller is not None and self.unguarded(is_order_free, caller, members):
             return iter(members)
+        # With the members in the key, a set that has changed gets a new order.
         key = id(source), *map(id, members)
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
             if len(members) > MAX_PERMUTED:

@@ -123,6 +123,8 @@ class FormPrinter:
             yield path, term
             if is_exhaustive or (depth < MAX_DEPTH and self.is_expanded(term)):
                 queue += [(path + label, part, depth + 1) for label, part in self.children(term)]
+            # record[2] is the built-in content. Parts such as keys have no label of their own, so
+            # they take their owner's path.
             if is_exhaustive and is_record(record := self.follow(term)):
                 queue += [(path, part, depth + 1) for part in record[2] if type(part) is tuple]
 
@@ -132,12 +134,15 @@ class FormPrinter:
         if is_link(term) and self.homes.get(term[1], path) != path:
             yield path, self.format(term)
         elif depth < MAX_DEPTH and self.is_expanded(term):
+            # record[0] is the style and record[1] the class name. A generator or a nested object
+            # gets a heading line before its parts.
             if record[0] == OPAQUE:
                 yield path, self.format(record)
             elif record[0] == OBJECT and path:
                 yield path, f"{short_name(record[1])}(…)"
             for label, part in self.children(term):
                 yield from self.leaves(path + label, part, depth + 1)
+        # The root has an empty path. If it is an object without attributes, it gets no line.
         elif path or not is_record(record) or record[0] != OBJECT:
             yield path, self.format(record)
 
@@ -146,6 +151,8 @@ class FormPrinter:
         term = self.follow(term)
         if type(term) is not tuple:
             return False
+        # term[0] is the tag or style. In a record, 1 is the class, 2 the content, 3 the attribute
+        # names.
         if term[0] in (TUPLE, SEQUENCE):  # only if it holds an object that is expanded
             parts = map(self.follow, subterms(term[1] if term[0] == TUPLE else term[2]))
             return any(part[0] in (OBJECT, OPAQUE) and self.is_expanded(part) for part in parts)
@@ -167,11 +174,13 @@ class FormPrinter:
             printer = FormPrinter(self.form, self.references)  # labels do not depend on `homes`
             for key, item in zip(content[1::2], content[2::2], strict=True):
                 label = f"[{printer.format(key)}]"
+                # Different keys may print alike, so a repeated label gets a number.
                 parts[f"{label}#{len(parts) + 1}" if label in parts else label] = item
         return [*parts.items(), *((f".{name}", part) for name, part in self.fields(term).items())]
 
     def fields(self, record: Record) -> dict[str, Term]:
         """Return a record's attributes; those of a dataclass with slots in declaration order."""
+        # Positions 3 and 4 hold the names and the values. The name of a slot starts with a dot.
         names = [printable(name.removeprefix(".")) for name in record[3]]
         stored = dict(zip(names, record[4], strict=True))
         stored.pop(CACHED_HASH, None)
@@ -186,6 +195,7 @@ class FormPrinter:
     def text(self, term: Term) -> str:
         """Return a term as one line, within the current budget of objects."""
         if type(term) is not tuple:
+            # repr() refuses an integer with too many digits.
             is_huge = type(term) is int and term.bit_length() > MAX_DECIMAL_BITS
             return hex(term) if is_huge else repr(term)
         tag = term[0]
@@ -194,8 +204,10 @@ class FormPrinter:
         if tag == REFERENCE:
             return self.reference_text(term[1])
         if tag == ENUM:
+            # The term is (ENUM, class name, member name or flags). Flags may have no name.
             member = thaw((term,), self.references)._name_
             return short_name(term[1]) + (f".{printable(member)}" if member else f"({term[2]})")
+        # The object is listed elsewhere, so give its path.
         if tag == LINK and term[1] in self.homes:
             return f"<self{self.homes[term[1]]}>"
         return self.nested_text(self.follow(term))
@@ -232,6 +244,7 @@ class FormPrinter:
         style, name, content, _, _ = record
         kind = self.references.resolve(name)
         if style == OPAQUE:
+            # A generator's content begins with the offset of its last instruction.
             has_position = content and type(content[0]) is int
             position = f" at instruction {content[0]}" if has_position else ""
             return f"<{short_name(name)}{position}>"
@@ -240,6 +253,7 @@ class FormPrinter:
             return f"<function {short_name(content[2])}{variables and ' with '}{variables}>"
         if kind is CellType and content:
             return self.text(content[0])
+        # The content is (function, receiver); for a built-in method, (receiver, name, class).
         if kind is MethodType:
             return f"<method {self.text(content[0])} of {self.text(content[1])}>"
         if kind in (BuiltinMethodType, MethodWrapperType):
@@ -247,6 +261,8 @@ class FormPrinter:
         if package(kind) == "random":
             return f"<{short_name(name)} in state {digest(content)[:8]}>"
         is_printable = package(kind) in PRINTABLE_MODULES or kind in (range, complex)
+        # A standard value such as a date is rebuilt for its repr. One with links cannot be rebuilt
+        # apart from the other records.
         if style == NATIVE and is_printable and not links(record):
             with suppress(UnsupportedState):
                 return repr(thaw((record,), self.references))
@@ -257,10 +273,12 @@ class FormPrinter:
         style, name, content, _, _ = record
         kind = self.references.resolve(name)
         fields = self.fields(record)
+        # Show an exception as the call that creates it, with `args` as positional arguments.
         if issubclass(kind, BaseException):
             fields.pop("__suppress_context__", None)
             arguments = fields.pop("args", (TUPLE, ()))
             content = arguments[1] if arguments[0] == TUPLE else (arguments,)
+        # The content of a pickled value is (constructor, arguments, state, items, pairs).
         if class_layout(kind).adapter.is_reduced and content[1:] and content[1][0] == TUPLE:
             # Show the constructor's arguments, and whichever other pickled parts are not empty.
             others = [part for part in content[2:] if part not in (None, (TUPLE, ()))]
@@ -270,6 +288,7 @@ class FormPrinter:
         items = [*map(self.text, content)]
         if style == MAPPING:
             items = [f"{key}: {item}" for key, item in zip(items[::2], items[1::2], strict=True)]
+        # An empty set has no literal, since `{}` is a dict.
         if kind in BRACKETS and (items or kind is not set):
             return BRACKETS[kind].format(", ".join(items))
         if style == SEQUENCE and len(getattr(kind, "_fields", ())) == len(items):  # a NamedTuple

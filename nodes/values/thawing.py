@@ -87,7 +87,7 @@ class Thawer:
         self.is_first_pass = True
         self.gaps = 0  # how often the first pass has left something out
         self.tables: list[HashTable] = []  # filled in the second pass
-        self.layouts = [*map(self.layout, self.records)]
+        self.layouts = [*map(self.layout, self.records)]  # how to rebuild each record's class
         self.objects = [  # by record number; an adapter without `build` starts from an empty object
             UNBUILT
             if layout.adapter.build
@@ -98,6 +98,7 @@ class Thawer:
     def run(self) -> Any:
         """Return the root object, after both passes."""
         postponed = set()
+        # Records are numbered breadth first, so going backwards usually meets parts before owners.
         for number in reversed(range(len(self.records))):
             gaps_before = self.gaps
             self.complete(number)
@@ -109,12 +110,14 @@ class Thawer:
                 if number in postponed:
                     self.complete(number)
         (root,) = self.values([self.root])
+        # In a cycle, a key may have been inserted before it was complete, under a wrong hash.
         if self.tables:
             rehash(self.tables)
         return root
 
     def layout(self, record: Record) -> ClassLayout:
         """Return the layout of a record's class. Raises UnsupportedState for an opaque record."""
+        # A record begins with its style and its class name.
         kind = self.references.resolve(record[1])
         if record[0] == OPAQUE:
             raise UnsupportedState(f"a {kind.__name__}, which cannot be rebuilt")
@@ -142,6 +145,7 @@ class Thawer:
         layout = self.layouts[number]
         objects = self.objects
         if objects[number] is UNBUILT:
+            # The mark reveals an object that is needed for its own construction.
             objects[number] = BUILDING
             objects[number] = self.build(record, layout)
         if objects[number] is not UNBUILT:
@@ -166,6 +170,7 @@ class Thawer:
             return self.references.resolve(term[1])
         if tag == ENUM:
             kind = self.references.resolve(term[1])
+            # term[2] is a member's name, or the integer value of a combination of flags.
             return kind._member_map_[term[2]] if type(term[2]) is str else kind(term[2])
         if tag == FLOAT:
             return DOUBLE.unpack(term[1])[0]
@@ -197,6 +202,7 @@ class Thawer:
         """Create a record's object without its attributes, or return UNBUILT if it must wait."""
         style, _, terms, _, _ = record
         kind = self.sets.get(layout.kind, layout.kind)
+        # Such an object starts empty; `fill` supplies its content.
         if layout.adapter.build is None:
             return layout.base.__new__(kind)
         # Tuples and bound methods only store their parts, which may therefore still be empty.
@@ -207,6 +213,7 @@ class Thawer:
         if self.gaps != gaps_before:
             return UNBUILT
         value = layout.adapter.build(kind, *content)
+        # A member in a cycle may still be incomplete, so the set's hashes are verified at the end.
         if style == SET and not self.is_first_pass:
             self.tables.append((value, layout, content))
         return value
@@ -217,6 +224,7 @@ class Thawer:
         if names:
             gaps_before = self.gaps
             parts = self.values(terms)
+            # The common case: all attributes go into the object's own, unshared `__dict__`.
             if not layout.slots and OWN_DICT not in names:
                 object.__getattribute__(value, "__dict__").update(zip(names, parts, strict=True))
             elif self.gaps == gaps_before or not layout.nullable:
@@ -224,6 +232,8 @@ class Thawer:
                 set_attributes(value, layout, zip(names, parts, strict=True))
         if not content or (fill := layout.adapter.fill) is None:
             return
+        # A list or cell only stores its parts. A set or dict hashes its keys, so keys that link to
+        # other objects wait for the second pass.
         if style not in (SET, MAPPING):
             fill(value, self.values(content))
         elif not self.is_first_pass:

@@ -112,6 +112,7 @@ class Freezer:
                 value, layout, name = objects[number]
                 if layout.adapter.read and self.sorts_objects(value, layout):
                     self.postponed.append(number)
+                    # A placeholder, replaced below once no other record is pending.
                     form.append(None)
                 else:
                     form.append(self.record(value, layout, name))
@@ -124,6 +125,7 @@ class Freezer:
         """Return the addresses of the instance dicts to which more than their owner refers."""
         addresses = set(self.instance_dicts)
         shared = (self.links.keys() & addresses) | (self.references.constants.keys() & addresses)
+        # A repeated address means that several objects have the same `__dict__`.
         if len(addresses) < len(self.instance_dicts):
             shared.update(key for key, uses in Counter(self.instance_dicts).items() if uses > 1)
         return shared
@@ -148,6 +150,7 @@ class Freezer:
         layout, name = references.classes.get(kind) or references.describe(kind)
         if layout.is_program and (known := references.term(value)):
             return known
+        # A bare `object()` may be a standard module's sentinel, which must not be copied.
         if kind is object and address not in references.constants:
             references.add_sentinels()
         if layout.is_node:
@@ -160,6 +163,7 @@ class Freezer:
             if self.options.unordered and self.copies < MAX_COPIES:
                 self.copies += 1
                 return self.inline(value, layout, name)
+        # A module-level constant is held by name, unless the options ask for a copy.
         if address in references.constants and not (
             (self.options.copies_containers and is_container(layout))
             or (self.options.copies_frozen and layout.is_frozen)
@@ -167,6 +171,7 @@ class Freezer:
             return references.constants[address]
         for freezer in self.outer:  # in a sort key, an object that has a number is not entered
             if address in freezer.links:
+                # The nesting level tells apart the record numbers of different traversals.
                 return len(freezer.outer), freezer.links[address]
         link = self.links[address] = LINK, len(self.objects)
         self.objects.append((value, layout, name))
@@ -187,6 +192,8 @@ class Freezer:
         """Return the term of an object whose identity does not count."""
         if layout.kind is tuple and type(value) is not tuple:  # one of the SUBSTITUTES
             return self.tuple_term(tuple(value))
+        # A numbered record is written later. That bounds the recursion, and lets a set of objects
+        # be sorted last. The link is not remembered, so sharing leaves no trace.
         if self.depth >= MAX_DEPTH or self.sorts_objects(value, layout):
             self.objects.append((value, layout, name))
             return LINK, len(self.objects) - 1
@@ -244,6 +251,7 @@ class Freezer:
         elif style == OPAQUE:
             self.is_thawable = False
         elif layout.base is FunctionType:
+            # A closure's content starts with its code, which is held by name.
             parts = self.references.code_of(value), *parts
         elif layout.adapter.needs_trial:
             self.needs_trial = True
@@ -254,12 +262,16 @@ class Freezer:
         stored: dict[str, Any] = {}
         if layout.has_dict:
             stored = object.__getattribute__(value, "__dict__")
+            # A `__dict__` that is shared, or has unusual keys, is frozen as a dict in its own
+            # right.
             if id(stored) in self.options.shared_dicts or not are_names(tuple(stored)):
                 stored = {OWN_DICT: stored}
             elif not (layout.is_frozen and self.options.unordered):
                 self.instance_dicts.append(id(stored))
+            # The same attributes could have been set in another order.
             if len(stored) > 1:
                 self.has_order = True
+            # The hash that attrs caches depends on the hash seed. It is recomputed if it is None.
             if CACHED_HASH in stored:
                 stored = stored | {CACHED_HASH: None}
         if layout.slots:
@@ -269,6 +281,7 @@ class Freezer:
                     part = slot.__get__(value)
                 except AttributeError:
                     continue
+                # A nullable slot, which only exceptions have, reads as None while it is unset.
                 if part is not None or name not in layout.nullable:
                     stored[name] = None if name[1:] == CACHED_HASH else part
         return stored
@@ -279,6 +292,7 @@ class Freezer:
         options = self.options
         if options.ignore:
             names = tuple([name for name in names if name.lstrip(".") not in options.ignore])
+            # An object cannot be rebuilt from a form that omits some of its attributes.
             self.is_thawable &= len(names) == len(attributes)
         return shared_names(names, options.unordered), not (options.ignore or options.unordered)
 
@@ -316,6 +330,7 @@ class Freezer:
         """Rank objects by their forms, and equal ones by what else refers to their parts."""
         freezers = [Freezer(self.references, self.options, (*self.outer, self)) for _ in keys]
         ranks = [form_bytes(freezer.run(key)) for freezer, key in zip(freezers, keys, strict=True)]
+        # Only the outermost traversal breaks ties, and only if there are any.
         if self.outer or len(set(ranks)) == len(ranks):
             return ranks
         # Break ties by what each key shares with the members of this and the other unsorted sets.

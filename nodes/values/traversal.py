@@ -181,6 +181,8 @@ class Freezer:
         """Return the term of a plain tuple. One that holds only atoms is reused without a copy."""
         if ATOMS.issuperset(map(type, value)):
             return TUPLE, value
+        # Deeper nesting could overflow the stack. At this depth, `inline` queues the tuple for a
+        # record of its own and returns a link to it, so nothing is lost.
         if self.depth >= MAX_DEPTH:
             return self.inline(value, *self.references.describe(tuple))
         self.depth += 1

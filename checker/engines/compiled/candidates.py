@@ -64,6 +64,7 @@ class Candidates:
 
     def with_capacity(self, rows: int, ranges: int, per_row: int, per_range: int) -> Candidates:
         """Return this buffer if it is large enough, otherwise a new, empty one."""
+        # Never shrink, since later batches are likely to need as much.
         per_row = max(per_row, self.per_row)
         rows = max(rows, self.rows)
         needed = per_row * rows + ranges * per_range

@@ -51,6 +51,7 @@ def build_new_states(
 
     `candidates` holds the batch's successors, and must have been inserted into the visited set.
     """
+    # Value ids may have outgrown the parents' integer type.
     dtype = np.promote_types(search.row_type(), batch.rows.dtype)
     states = Chunk.empty(
         count, slots=batch.rows.shape[1], dtype=dtype, width=search.width, first=search.states
@@ -150,6 +151,7 @@ class SafetyChecker:
         resolved: set[int] = set()  # several ranges may miss the same key
 
         def resolve_misses(k: int, result: tuple[int, ...]) -> None:
+            # Side tasks come after the kernel calls, and have no lookups to resolve.
             is_side_task = k >= len(pending)
             if is_side_task or not (miss_count := result[1]):
                 return
@@ -189,6 +191,7 @@ class SafetyChecker:
 
     def finish(self) -> None:
         """Complete the checks, record violations, and cut `new` after one that ends the search."""
+        # Each pass retries the states whose predicates the previous one had to evaluate.
         states = self.new.states
         while any(len(indices) for indices in self.todo):
             self.run_pass(
@@ -240,9 +243,11 @@ class SafetyChecker:
                 hits.append(lazy_violations[prop])
             if hits:
                 earliest[prop] = min(hits)
+        # In order of discovery, so that nothing after the deciding state is recorded.
         for prop in sorted(earliest, key=earliest.__getitem__):
             state, check = earliest[prop]
             search.violations[prop] = (search.states + state, check)
+            # A violated property is not checked again.
             search.active[prop] = 0
             if search.first and search.is_outcome_decided():
                 return int(state)

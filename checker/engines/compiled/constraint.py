@@ -42,4 +42,5 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     if len(outside) and search.quiescence is not None:
         search.quiescence.bounded = True
         candidates.outside.append((origin[outside], indices[outside]))
+    # With its parent's fingerprint, a successor counts as already visited.
     candidates.fingerprints[indices[outside]] = batch.fingerprints[origin[outside]]

@@ -24,6 +24,7 @@ def validate_batch(search: BatchExpander, batch: Chunk) -> tuple[int, int, Footp
     for r in range(len(batch)):
         state = search.tables.state(batch.rows[r].tolist())
         start = int(candidates.start[r])
+        # By enabled step: its successor's fingerprint according to the tables.
         memoized = {
             int(candidates.step[j]): tuple(candidates.fingerprints[j].tolist())
             for j in range(start, start + int(candidates.size[r]))
@@ -82,6 +83,7 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
     # This hint claims that one slot's value limits the channels that the step sends to.
     if key in hints.append_bounds:
         slot, append_bound = hints.append_bounds[key]
+        # The hint restricts only appends. A step may also change what it reads or receives from.
         written = {*step.footprint.reads, step.footprint.takes}
         forbidden = {*step.footprint.appends} - written - append_bound(state[slot])
         if any(not is_same(state[slot], after[slot]) for slot in forbidden):

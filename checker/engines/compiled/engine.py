@@ -101,6 +101,7 @@ def explore(
                     search.run(observe, reduction_threshold)
                     should_try_reduction = bool(search.frontier)
                 if should_try_reduction:
+                    # A throwaway search for the sample. Its memo tables are passed on.
                     trial = CompiledSearch(
                         safety_model, workers=workers, wide=wide, reduce=True, previous=search
                     )
@@ -130,10 +131,13 @@ def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cy
     """
     quiescence = search.quiescence
     if not is_exhausted:
+        # Only a network is checked on a partial graph, and only if no step raised.
         if quiescence is None or search.failed is not None or not has_liveness(model):
             return no_cycles()
+        # The user asked to stop once the outcome is decided.
         if search.first and search.is_outcome_decided():
             return no_cycles()
+    # Under a memory limit, make room for the cycle search.
     search.memory.spill_all(search)
     if quiescence is None:
         return check_termination(search)
@@ -193,6 +197,7 @@ def build_result(
     }
     if quiescence is not None:
         counterexamples.update(quiescence.counterexamples(search.path))
+    # Add the liveness counterexamples, and get the names of those that may not be shortest.
     not_shortest = liveness.merge_into(counterexamples)
     is_reduced = search.reduction is not None
     # A reduced search may miss the shortest paths. A second, unreduced search looks for them,

@@ -68,6 +68,7 @@ class BatchExpander(StateGraph):
         self.view = 0  # the view of the tables that the committing thread uses
         tasks = range(self.threads.max_tasks)
         mask_words = self.tables.disabled_steps.width  # 64-bit words in a set of steps
+        # By task: its recent and its missing step lookups, and its kernel's working arrays.
         self.step_caches = [
             LookupCache(kernels.CACHED_KEYS_PER_STEP * len(model.steps)) for _ in tasks
         ]
@@ -75,12 +76,14 @@ class BatchExpander(StateGraph):
             kernels.make_scratch(cache.keys, cache.results, mask_words)
             for cache in self.step_caches
         ]
+        # The array that `index_range` shares.
         self._indices = np.arange(MIN_PARALLEL_ROWS, dtype=np.uint32)
         # [task, step] transition counts, padded to whole cache lines
         cache_lines = ceil(len(model.steps) / kernels.CACHE_LINE_WORDS)
         self.tally = kernels.aligned_zeros(
             (len(tasks), cache_lines * kernels.CACHE_LINE_WORDS), np.int64
         )
+        # By task: its recent and its missing lookups of safety predicates.
         self.check_caches = [LookupCache(len(self.tables.checks.slots.items)) for _ in tasks]
         self.guards = GuardTables(self.tables)
         # By guarded step: the rows of the last batch in which it was pruned.
@@ -100,6 +103,7 @@ class BatchExpander(StateGraph):
         candidates = self.reserve_candidates(rows, len(ranges))
         vectors = self.apply_guards(batch.rows, is_replay=is_replay)
         failures: list[int] = []
+        # Start again with twice the room whenever the successors do not fit.
         while not self._fill_candidates(batch, vectors, full, only_step, ranges, failures):
             candidates = self.reserve_candidates(rows, len(ranges), 2 * candidates.per_row)
         candidates.pruned = dict(self.pruned)
@@ -108,6 +112,7 @@ class BatchExpander(StateGraph):
         for step, pruned_rows in self.pruned.items():
             candidates.enabled_flags[pruned_rows] |= self.tables.flags[step]
         if failures:  # count the transitions before the failed step; the search ends there
+            # A failure is encoded as row * steps + step, so the least is the earliest.
             row, step = divmod(min(failures), steps)
             self.failed = (batch.first + row, step)
             candidates.truncate(row, step)
@@ -156,6 +161,7 @@ class BatchExpander(StateGraph):
             if not had_misses:
                 return False
             arrays = self.tables.arrays()
+            # The dependency relations for partial-order reduction.
             stubborn = None if self.reduction is None else self.reduction.arrays
             retries = [np.empty(len(todo[task]), np.uint32) for task in pending]
             for task in pending:
@@ -197,6 +203,7 @@ class BatchExpander(StateGraph):
                 ends[task], unfinished, miss_count, failed = result
                 todo[task] = retry[:unfinished]
                 had_misses |= miss_count > 0
+                # A negative value means that no step raised.
                 if failed >= 0:
                     failures.append(failed)
         return True
@@ -285,6 +292,7 @@ class GuardTables:
                 codes = applies(rows, outcome == GUARD_PASSES)
                 if codes.any():
                     applies_here = codes == GUARD_PRUNES  # the code of a test that is true
+                    # Prune where the guard applies and fails, and pass on either test's exception.
                     outcome |= (codes & GUARD_RAISES) | fails(rows, applies_here)
         return outcomes.T
 

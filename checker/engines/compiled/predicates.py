@@ -47,6 +47,7 @@ class BatchFunction:
         results = np.zeros(len(rows), np.uint8)
         indices = np.flatnonzero(among)
         projected = rows.take(indices, 0)[:, [*self.reads]]
+        # Evaluate only one row for each distinct combination of the values read.
         representatives, group = group_rows(projected, [*range(len(self.reads))])
         by_group = [self._look_up(tuple(ids)) for ids in rows_as_lists(projected, representatives)]
         results[indices] = np.array(by_group, np.uint8)[group]
@@ -129,6 +130,7 @@ class BatchPredicates:
             chosen = missing[np.sort(first_of_each_code)]  # in the order of the states
             for code, row in zip(codes[chosen].tolist(), rows_as_lists(rows, chosen), strict=True):
                 fails = memo.fails(row)
+                # `memo.columns` has one entry per slot read so far. A new one voids `codes`.
                 if len(memo.columns) > width:
                     return None
                 table[code] = fails
@@ -145,6 +147,7 @@ class BatchPredicates:
         """
         columns = [self._classify(classes, rows[:, slot]) for slot, classes in memo.columns]
         bits = [(len(classes.numbers) - 1).bit_length() for _, classes in memo.columns]
+        # The more predicates have a table, the smaller each table must be.
         max_bits = min(MAX_TABLE_BITS, MAX_TOTAL_BITS - len(self._tables).bit_length())
         if sum(bits) > max_bits:  # use a temporary table of the combinations that occur
             groups, group = group_rows(np.stack(columns).T, [*range(len(columns))])
@@ -159,6 +162,7 @@ class BatchPredicates:
 
     def _classify(self, classes: ValueClasses, value_ids: Integers) -> Integers:
         """Return the class number of each value."""
+        # By value id: its class number, or -1 if it has not been looked up yet.
         known = self._numbers.get(id(classes), np.empty(0, np.int32))
         if len(known) < len(classes.interned):
             spare = np.full(len(classes.interned), -1, np.int32)

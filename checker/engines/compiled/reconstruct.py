@@ -54,6 +54,7 @@ def initial_rows(search: BatchExpander) -> StateVectors:
 def rebuild(search: BatchExpander, state_ids: Integers) -> Chunk:
     """Rebuild the states with the given sorted ids, along with their ancestors level by level."""
     wanted = np.zeros(search.states, bool)
+    # The initial states have the first ids. Every path starts at one of them.
     wanted[: len(search.initial)] = wanted[state_ids] = True
     # A parent has a smaller id than its child, so one backward pass marks all ancestors.
     block_size = search.parent.block_size
@@ -118,6 +119,7 @@ def fire_steps(
     n = len(steps)
     search.expand(parents, full=np.ones(n, np.uint8), only_step=steps.astype(np.uint16))
     candidates = search.candidates
+    # A row without a successor means that its step is disabled.
     if search.failed is not None or not candidates.size[:n].all():
         raise ReconstructionError
     return materialise_candidates(
@@ -162,7 +164,7 @@ def materialise_candidates(
                 candidates.fingerprints,
                 candidates.step,
                 candidates.reaction,
-                0,
+                0,  # the id of the first parent, which affects only `parent_ids`
                 out.rows,
                 out.fingerprints,
                 out.busy,
@@ -217,6 +219,7 @@ def look_up_targets(search: BatchExpander, n: int) -> U32:
     """Return the state id of each successor of the n states just expanded; UNKNOWN if unvisited."""
     candidates = search.candidates
     targets = np.full(len(candidates.final_ids), visited.UNKNOWN)
+    # A pass finds only the states whose part (shard) of the visited set is in memory.
     for shards in with_each_shard_loaded(search.visited.shards):
         for first, last in search.candidate_spans(n):
             visited.find(shard_addresses(shards), candidates.fingerprints, first, last, targets)

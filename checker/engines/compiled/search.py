@@ -90,6 +90,7 @@ class CompiledSearch(BatchExpander):
         self.checkpoint = checkpoint
         self.debug = debug
         symmetry = model.hints.symmetry
+        # Under symmetry reduction, this gives all renamings of a state one fingerprint.
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []  # of committed batches, for reuse
         # Expanded batches. The first may be in the middle of its commit.
@@ -146,6 +147,7 @@ class CompiledSearch(BatchExpander):
             chunk = level.pop(0).fetch()
             while level and len(chunk) + len(level[0]) <= self.memory.batch:
                 chunk = concatenate_chunks(chunk, level.pop(0).fetch())
+            # Cut into equal pieces, so that no small remainder is left.
             pieces = max(1, round(len(chunk) / self.memory.batch))
             for piece in range(pieces):
                 yield chunk.part(len(chunk) * piece // pieces, len(chunk) * (piece + 1) // pieces)
@@ -155,6 +157,7 @@ class CompiledSearch(BatchExpander):
 
         Raises StopSearch if the initial states exceed the state limit or decide the outcome.
         """
+        # `open` returns whether it restored a saved search.
         if self.checkpoint is not None and self.checkpoint.open(self, observe):
             return
         initial = self._distinct_initial_states()
@@ -164,6 +167,7 @@ class CompiledSearch(BatchExpander):
         candidates.fingerprints[:n] = initial.fingerprints
         candidates.new[:n] = candidates.start[:n] = np.arange(n)
         candidates.size[:n] = 1
+        # A dummy step effect, after which every invariant is checked.
         candidates.reaction[:n] = self.tables.initial_reaction()
         self.visited.insert(candidates, rows=n, ranges=[(0, n)], base=0)
         allowed = min(n, self.max_states)
@@ -174,6 +178,7 @@ class CompiledSearch(BatchExpander):
             arrivals=np.zeros(allowed, np.uint16),
             kept=allowed,
         )
+        # This lowers `new.kept` if a violation ends the search.
         SafetyChecker(self, candidates, new).finish()
         kept = initial.part(0, new.kept)
         self.parent.extend(new.parents[: new.kept])
@@ -191,6 +196,7 @@ class CompiledSearch(BatchExpander):
         seen = set()
         for i, initial in enumerate(self.model.initial_states):
             row = self.tables.row(initial)
+            # Under symmetry reduction, states that differ only by a renaming count as one.
             key = tuple(row) if self.orbits is None else self.orbits.symmetry.state_key(initial)
             if key not in seen and self.model.satisfies_constraints(initial):
                 seen.add(key)
@@ -215,6 +221,7 @@ class CompiledSearch(BatchExpander):
             return
         self.start_committer()
         expansion = self.expand_batch(batch, starts_level)
+        # Each waiting batch holds a buffer, so a memory limit allows only one.
         max_pending = MAX_PENDING_BATCHES if self.memory.limit is None else 1
         while len(self.pending) >= max_pending:
             self.start_committer()
@@ -229,6 +236,7 @@ class CompiledSearch(BatchExpander):
 
     def commit_pending(self) -> None:
         """Add the pending batches to the graph; under a memory limit just one, to allow spills."""
+        # Use a separate copy of the memo tables, because expansion updates copy 0 meanwhile.
         self.view = COMMIT_VIEW
         try:
             while self.pending:
@@ -253,6 +261,7 @@ class CompiledSearch(BatchExpander):
     def drain(self, into: list[Chunk | SpilledChunk] | None = None) -> None:
         """Add pending batches to the graph until none is left or the frontier `into` has states."""
         while self.pending and not into:
+            # If the background thread has ended with batches left, this thread takes over.
             has_committer_ended = self.wait_for_committer(lambda: bool(into))
             if has_committer_ended and self.pending and not into:
                 self.commit_next()
@@ -280,6 +289,7 @@ class CompiledSearch(BatchExpander):
         fired = self.expand(batch, full)
         mismatch = validate_batch(self, batch) if self.debug and self.failed is None else None
         if mismatch is not None:
+            # Report the mismatch as a failure of that step, and keep only earlier transitions.
             row, step, error = mismatch
             self.tables.causes[step] = error
             self.failed = (batch.first + row, step)
@@ -308,12 +318,14 @@ class CompiledSearch(BatchExpander):
         new_count = self.visited.insert(candidates, rows, self.split(rows), self.states)
         if expansion.starts_level:
             self.levels.append(self.states)
+        # The edges are written while the states are built, but logged only if the search goes on.
         write_edges, keep_edges = self.edge_writers(expansion)
         side_tasks = [*self.memory.flush_tasks(self), *write_edges]
         new = build_new_states(self, expansion.batch, candidates, new_count, side_tasks)
         kept = new.kept
         stop = new.ends_search or expansion.failed is not None
         fired = expansion.fired
+        # The batch's states before the one at which the search ends, if it does.
         expanded_rows = rows
         if expansion.failed is not None:
             failed_state, _ = expansion.failed
@@ -371,6 +383,7 @@ class CompiledSearch(BatchExpander):
         candidates = expansion.candidates
         is_protocol = self.tables.arrays(self.view).is_protocol
         is_recorded = is_protocol if self.reduction is None else np.ones_like(is_protocol)
+        # A range is the rows of one task. Its edge count tells where the next task's edges start.
         edges_by_range = expansion.fired_by_range @ (is_recorded[: len(self.model.steps)] > 0)
         ends = np.cumsum(edges_by_range).tolist()
         degree = self.degree.reserve(rows)
@@ -414,6 +427,7 @@ class CompiledSearch(BatchExpander):
         StopSearch if the search ends.
         """
         rows = len(state_ids)
+        # `full=0` repeats the reduced expansion, whose transitions the totals already include.
         already_counted = self.expand(batch, full=np.zeros(rows, np.uint8))
         fired = self.expand(batch, full=np.ones(rows, np.uint8)) - already_counted
         candidates = self.candidates
@@ -422,6 +436,7 @@ class CompiledSearch(BatchExpander):
         # `new.parents` has rows of `batch`, whose states are not consecutive.
         self.parent.extend(state_ids[new.parents[: new.kept]].astype(np.uint32))
         self.arrival.extend(new.arrivals[: new.kept])
+        # The edge logs are in state order and append-only, so these edges go to `reexpanded`.
         degree = np.empty(rows, np.uint16)
         targets = np.empty(int(candidates.size[:rows].sum()), np.uint32)
         reactions = np.empty(len(targets), np.uint16)

@@ -177,6 +177,7 @@ class StateGraph:
         """Return the greatest depth of any state."""
         if not self.reexpanded:
             return max(0, self.depth(self.states - 1))
+        # Partial-order reduction re-expanded some states, so a level's parents may be at any depth.
         depth = np.zeros(self.states, np.int32)
         for lo, hi in pairwise([*self.levels[1:], self.states]):
             depth[lo:hi] = depth[self.parent.read(lo, hi)] + 1
@@ -185,6 +186,7 @@ class StateGraph:
     def path(self, i: int) -> tuple[int, tuple[int, ...]]:
         """Return the path to state i in the BFS tree: an initial state's index, and steps."""
         steps = []
+        # The initial states have the first ids.
         while i >= len(self.initial):
             steps.append(self.arrival[i])
             i = self.parent[i]
@@ -198,6 +200,7 @@ class StateGraph:
         state = state_after(self.model, initial, steps)
         violation = predicate.check(tuple(state[slot] for slot in predicate.reads))
         assert violation is not None, "the memoized violation did not replay"
+        # None: the path is finite, so it has no loop.
         return Counterexample(initial, steps, None, violation)
 
     def failure(self) -> StepFailed:

@@ -29,11 +29,13 @@ class OrbitFingerprints:
     def __init__(self, search: BatchExpander, symmetry: Symmetry) -> None:
         self.search = search
         self.symmetry = symmetry
+        # A fixed seed makes the fingerprints reproducible.
         self.random = Random(1)
         self.translation = Column(np.uint32)  # from the engine's value ids
         self.keys = Column(np.uint64, 2)  # by value: its two random words
         if symmetry.is_enumerated:
             # By value and renaming: a weight for choosing among renamings, and the renamed value.
+            # The extra one is the identity.
             permutations = len(symmetry.words) + 1
             self.weights = Column(np.uint64, permutations)
             self.images = Column(np.uint32, permutations)
@@ -52,6 +54,7 @@ class OrbitFingerprints:
         with tables.lock, symmetry.lock:
             for index in range(len(self.translation.items), len(tables.values)):
                 self.translation.append(symmetry.intern(tables.slots[index], tables.values[index]))
+            # The ids, in the numbering of `symmetry`, of the values that have no keys yet.
             first, end = len(self.keys.items), len(symmetry.values)
         self.keys.extend([(bits(64), bits(64)) for _ in range(first, end)])
         if symmetry.is_enumerated:

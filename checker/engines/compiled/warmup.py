@@ -59,6 +59,7 @@ def load() -> None:
             shard.file.name = "memory"
             shard.spill()
         search.visited.insert(candidates, 1, [(0, 1)], 0)  # the path for spilled shards
+        # No shard is selected, so this call only compiles the kernel.
         visited.refresh_positions(
             shard_addresses(shards),
             np.zeros(visited.SHARDS, np.uint8),

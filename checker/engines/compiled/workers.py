@@ -72,6 +72,7 @@ class Workers:
                 k = done.popleft()
                 on_result(k, results[k])
 
+        # One fewer than the threads needed, because the caller works too.
         helpers = [self._enqueue(work) for _ in range(min(self.count, len(arguments)) - 1)]
         try:
             for _ in work():
@@ -99,6 +100,7 @@ class Workers:
                 future, work = self.queue.popleft()
             except IndexError:  # another thread was faster
                 break
+            # Skip work that was cancelled because its caller finished the tasks first.
             if future.set_running_or_notify_cancel():
                 try:
                     for _ in work():

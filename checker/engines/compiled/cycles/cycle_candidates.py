@@ -142,6 +142,7 @@ def receive_transitions(
     """
     head = tables.head.array[: len(tables.values)]
     tail = tables.tail.array
+    # Sort the values by their first message, so that those for one message are adjacent.
     by_head = np.argsort(head, kind="stable")
     heads = head[by_head]
     change, messages = np.array(taken, np.int64).reshape(-1, 2).T
@@ -191,6 +192,7 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
     if not search.has_edge_reactions:
         return None
     tables = search.tables
+    # The mask of effects that can be undone stays valid until the memo tables grow.
     table_size = len(tables.reactions.items), tables.entry_count
     if search.reversible_cache is None or search.reversible_cache[0] != table_size:
         search.reversible_cache = table_size, reversible_reactions(search)
@@ -199,6 +201,7 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
     wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
     wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
     wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
+    # Start with empty arrays, so that there is always something to concatenate.
     selected = [
         ReactionEdges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))
     ]
@@ -232,6 +235,7 @@ def reversible_reactions(search: StateGraph) -> Mask:
         is_relevant = np.ones(len(search.model.steps), bool)
     changes = slot_changes(tables, is_relevant)
     can_be_undone = reversible_owners(changes, len(tables.reactions.items), len(tables.values))
+    # The other reactions have no entries in `changes`, so they would pass vacuously.
     relevant = [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
     reversible = np.zeros_like(can_be_undone)
     reversible[relevant] = can_be_undone[relevant]

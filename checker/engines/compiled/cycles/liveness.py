@@ -26,6 +26,7 @@ def check_expanded(
     The graph recorded during the search is used if it is complete, and is rebuilt otherwise.
     """
     recording = None if search.quiescence is None else search.quiescence.recording
+    # There is a recording only if the model has a liveness property.
     if recording is None or not count:
         return LivenessResult()
     rows = recording.rows() if recording.count == count else expand_again(search, recording, count)

@@ -123,6 +123,7 @@ def induced_edges(source: Integers, target: Integers, position: Integers) -> tup
 def _cyclic(states: Integers, source: Integers, target: Integers) -> CyclicStates:
     """Return those of `states` that lie on a cycle. Edge endpoints are indices into `states`."""
     labels = components(source, target, len(states))
+    # A state is on a cycle if its SCC has several states, or if it has a self-loop.
     cyclic = np.bincount(labels, minlength=1)[labels] > 1
     cyclic[source[source == target]] = True
     return CyclicStates(states[cyclic], labels[cyclic])
@@ -177,6 +178,7 @@ def components_among(offsets: Integers, target: I32, states: Integers) -> I64:
     The graph is in compressed sparse rows. A target may be one past the last state.
     """
     label = np.zeros(len(offsets), np.int64)
+    # The four working arrays of Tarjan's algorithm. Row 0 has the preorder, or 0 if unvisited.
     scratch = np.zeros((4, len(offsets)), np.int32)
     scratch[0] = 1  # the other states count as visited and finished
     scratch[0, states] = 0

@@ -63,6 +63,7 @@ def check_termination(search: BatchExpander) -> Cycles:
         cyclic = scc.on_cycles_of_edges(candidates.source, candidates.target, alive).states
     if not len(cyclic):
         return no_cycles()
+    # The search keeps only fingerprints, so recompute the vectors of these states.
     rebuilt = rebuild(search, cyclic)
     # An edge's reaction tells its step, which saves expanding the states again.
     if candidates is not None and not (candidates.reaction == UNKNOWN_REACTION).any():
@@ -101,8 +102,10 @@ def classify_cycles(
     if model.unfair_slots:
         busy = busy.copy()
         busy[rows[:, sorted(model.unfair_slots)]] = 0
+    # By state: its SCC, or -1 if it is on no cycle.
     label, count = components(edges, spent)
     slots = rows.shape[1]
+    # By step: the slot whose pending work it handles, or -1.
     serves = np.array(
         [-1 if step.serves is None or step.serves >= slots else step.serves for step in model.steps]
     )
@@ -127,6 +130,7 @@ def classify_cycles(
     is_spent = spent[first]
     on_cycle = label >= 0
     liveness = LivenessResult()
+    # Termination (a RUN property) is required only once the environment has no moves left.
     if any(prop.kind is PropertyKind.RUN for prop in model.properties) and (on_cycle & spent).any():
         liveness = check_liveness(subgraph(model, edges, on_cycle & spent, rows, depth, path))
     is_waiting = ~is_spent & fair
@@ -181,6 +185,7 @@ def edges_from_reactions(
 
     Endpoints are indices into `states`, whose vectors are in `rebuilt`.
     """
+    # By state id: its 1-based index in `states`, or 0 if it is not among them.
     position = np.zeros(search.states, np.int32)
     position[states] = np.arange(1, len(states) + 1)
     source, target, indices = scc.induced_edges(candidates.source, candidates.target, position)
@@ -195,6 +200,7 @@ def edges_from_reactions(
 def protocol_edges(search: BatchExpander, states: Integers, rebuilt: Chunk) -> ProtocolEdges:
     """Re-expand `states`; return the protocol edges between them, as indices into that array."""
     is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
+    # By state id: its index in `states`, or -1.
     position = np.full(search.states, -1, np.int32)
     position[states] = np.arange(len(states))
     batches = []
@@ -231,6 +237,7 @@ def enabled_steps(
 def budget_spent(search: BatchExpander, rows: StateVectors) -> Mask:
     """Return a mask of the states in which the environment has used up its budget of moves."""
     group: Integers = np.zeros(len(rows), np.int64)  # rows with equal budgets share a group
+    # Refine the groups by each budget slot. Ranking keeps their numbers from overflowing.
     for slot in search.model.budget:
         group = dense_ranks(group * len(search.tables.values) + rows[:, slot])
     representative = np.zeros(group.max(initial=0) + 1, np.int64)  # by group: one of its rows
@@ -260,6 +267,7 @@ def components(edges: ProtocolEdges, group: Mask) -> tuple[I64, int]:
     """
     same = group[edges.source] == group[edges.target]
     labels = scc.components(edges.source[same], edges.target[same], len(group))
+    # A state is on a cycle if its SCC has several states, or if it has a self-loop.
     cyclic = np.bincount(labels)[labels] > 1
     cyclic[edges.source[edges.source == edges.target]] = True
     return labels, renumber_sccs(labels, cyclic, np.full(len(group), -1))

@@ -41,8 +41,10 @@ def is_reduction_worthwhile(search: CompiledSearch) -> bool:
     search.initialize()
     with suppress(StopSearch):  # a step raised; the real search will report it
         search.run(observe=None, states=SAMPLE_STATES)
+    # The search ended within the sample, so reducing it costs next to nothing.
     if search.states < SAMPLE_STATES:
         return True
+    # `full` marks the states in which the reduction pruned no step.
     lo, hi = search.levels[-2:]  # the last level that was expanded
     return float(search.full.read(lo, hi).mean()) < MAX_FULLY_EXPANDED_RATIO
 
@@ -59,12 +61,14 @@ def run_to_completion(search: CompiledSearch, observe: Callable[[Progress], None
         search.initialize(observe)
     search.run(observe)
     while search.reduction is not None:
+        # By state: 1 if some enabled step was pruned and it has not been re-expanded since.
         is_reduced = 1 - search.full.read(0, len(search.full))
         for state_ids, _ in search.reexpanded:
             is_reduced[state_ids] = 0
         cyclic = cycle_candidates.cyclic_states(search, is_reduced)
         if not len(cyclic.states):
             break
+        # Fully expand one state of each cyclic SCC, then explore what that discovers.
         _, first_of_each_scc = np.unique(cyclic.component, return_index=True)
         chosen = np.sort(cyclic.states[first_of_each_scc])
         search.expand_fully(chosen, rebuild(search, chosen))
@@ -104,6 +108,7 @@ def shorten(
     # When states or memory run out, the longer counterexamples are kept.
     with suppress(StopSearch, StoreError):
         search.initialize()
+        # Go one level deeper at a time. Beyond `longest`, no path would be an improvement.
         while len(search.violations) < len(sought) and (search.max_depth or 0) < longest:
             search.max_depth = len(search.levels)
             is_exhausted = explore_next_level(search)
@@ -127,6 +132,7 @@ def explore_next_level(search: CompiledSearch) -> bool:
     try:
         search.run(observe=None)
     except StopSearch:
+        # With neither of those causes, the search has only reached its depth limit.
         if search.states < MAX_SHORTENING_STATES and search.failed is None:
             return False
         raise

@@ -69,6 +69,7 @@ class Reduction:
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
         # The narrowing slot, or -1 unless all hints name the same one.
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
+        # The steps that may change that slot.
         changers = [j for j, access in enumerate(self.accesses) if self.slot in access.changes]
         self.commutes: Commutes = cache(  # reused for every variant
             lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
@@ -109,10 +110,12 @@ class Reduction:
             self.variant_by_value = np.concatenate(
                 [self.variant_by_value, np.full(value_id + 1, -1, np.int32)]
             )
+        # The index of the new variant of the relations. Variant 0 is the general one.
         count = len(self.arrays.conflicts)
         self.variant_by_value[value_id] = count if count < MAX_VARIANTS else 0
         self.arrays = self.arrays._replace(variant_by_value=self.variant_by_value)
         if count < MAX_VARIANTS:
+            # Each step's accesses, with only the appends that this value allows.
             narrow = [*self.accesses]
             bounds = self.model.hints.append_bounds
             for i, step in enumerate(self.model.steps):
@@ -188,6 +191,7 @@ def enabler_masks(model: Model, accesses: list[SlotAccess], commutes: Commutes) 
         access = accesses[i]
         enabling_sets[i, NO_FOOTPRINT] = enablers(i, access.selects)
         enabling_sets[i, GUARD_FALSE] = enablers(i, budget_slots)
+        # The steps that change its input channel. They count even if they commute with it.
         senders = mask(len(steps), (j for slot in access.takes for j in changers.get(slot, ())))
         enabling_sets[i, OTHER_REASON] = enablers(i, access.writes) | senders
         enabling_sets[i, CHANNEL_EMPTY] = senders

@@ -110,6 +110,7 @@ class Checkpoint(Manifest):
             restore_states(search, manifest["states"], observe)
         except ReconstructionError:
             search.digest = -1  # matches no stored digest
+        # The digest is the XOR of all states' fingerprints.
         if search.digest != int(manifest["digest"], 16):
             raise CheckpointError(
                 f"{self.folder}: the stored steps no longer reach the same states, so the model"
@@ -117,9 +118,11 @@ class Checkpoint(Manifest):
             )
         search.quiescent = manifest["quiescent"]
         search.fired = np.array(manifest["fired"], np.int64)
+        # Only a model that does not declare its idle slots has these counters.
         if search.quiescence is not None:
             search.quiescence.states, search.quiescence.violations = manifest["at rest"]
             search.quiescence.expanded, search.quiescence.bounded = manifest["extent"]
+        # A property that is already violated is not checked again.
         for prop, (state, check) in manifest["found"]:
             search.violations[prop] = (state, check)
             search.active[prop] = 0
@@ -129,6 +132,7 @@ class Checkpoint(Manifest):
     def save(self, search: BatchExpander) -> None:
         """Flush the logs and write the manifest, between two BFS levels. Raises StoreError."""
         now = monotonic()
+        # An fsync is slow, so levels that end in quick succession skip it.
         should_sync = now - self._synced > SYNC_INTERVAL
         if should_sync:
             self._synced = now

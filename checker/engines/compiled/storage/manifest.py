@@ -64,6 +64,7 @@ class Manifest:
         try:
             marker, body = read_checkpoint(path)
             stored = body["about"]
+            # The same release with another format means that another engine wrote it.
             if marker != self.format_name and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
                     f"{path}: not a checkpoint of {self.owner_description}: expected format"

@@ -92,12 +92,14 @@ class MemoryManager:
             if available() < needed:
                 raise StoreError(NO_MEMORY)
             return
+        # The bytes that cannot move to files.
         self.pinned = resident() - self.movable
         if self.pinned + HEADROOM > self.limit:
             raise StoreError(
                 f"--max-memory {self.limit >> 20}M is used up by node and message values, which"
                 " cannot move to files; raise the limit or bound the model"
             )
+        # The machine may run out of memory before the process reaches its limit.
         if free() < HEADROOM:
             raise StoreError("no memory is left: a lower --max-memory moves states to files sooner")
 
@@ -136,6 +138,7 @@ class MemoryManager:
                 SpilledChunk(chunk, file) if isinstance(chunk, Chunk) else chunk
                 for chunk in search.frontier
             ]
+        # A negative `budget` is now the excess that remains to be freed.
         for shard in reversed(search.visited.shards):
             if budget >= 0:
                 break
@@ -145,6 +148,7 @@ class MemoryManager:
 
     def flush_tasks(self, search: StateGraph) -> list[Callable[[], None]]:
         """Return tasks that write the edge logs ahead of a spill. They may raise StoreError."""
+        # A log has a file once it has spilled, or if it belongs to a checkpoint.
         logs = [
             log
             for log in (search.edges, search.edge_reactions)

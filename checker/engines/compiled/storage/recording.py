@@ -25,6 +25,7 @@ class RecordedGraph:
     def __init__(self, model: Model) -> None:
         self.model = model
         self.max_bytes = MAX_MEMORY_SHARE * available()
+        # By step: whether it counts as enabled only if it changes the state.
         self.needs_effect = np.array([step.needs_effect for step in model.steps], bool)
         self.row_type: np.dtype[np.integer] = np.dtype(np.uint16)
         self.clear()
@@ -63,6 +64,7 @@ class RecordedGraph:
             kept = (row + self.count != target) | ~self.needs_effect[step]
             degree[:] = np.bincount(row[kept], minlength=count)
             target, step = target[kept], step[kept]
+        # Append an edge for each pruned step to the edges of the states in which it was pruned.
         for index, rows in candidates.pruned.items():
             if len(rows := rows[rows < count]):
                 ends = np.cumsum(degree, dtype=np.int64)[rows]

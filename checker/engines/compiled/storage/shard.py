@@ -76,6 +76,7 @@ class Shard:
         if capacity < DOUBLING_LIMIT:
             self.capacity = capacity * 2
         else:
+            # Grow a large table by only half, to save memory. Round down to whole buckets.
             self.capacity = capacity * 3 // 2 // BUCKET_ENTRIES * BUCKET_ENTRIES
         try:
             # Count entries per bucket: a vector load right after a store to it is slow.
@@ -84,6 +85,7 @@ class Shard:
         except MemoryError:
             self.capacity = capacity
             raise
+        # The 0 is this shard's index in the two one-element address lists.
         rehash_shard(before, shard_addresses([self]), 0, self.width, filled)
         del old_data  # kept alive until here, because the kernel read it by address
 
@@ -94,7 +96,7 @@ class Shard:
         """
         if self.file is None:
             self.file = anonymous_file(self.folder)
-            changed = True
+            changed = True  # a new file is still empty
         if changed or self._is_dirty:
             write(self.file, 0, self.data)
         self.data = self.data[:0].copy()  # a view would keep the buffer alive

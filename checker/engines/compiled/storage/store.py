@@ -261,6 +261,7 @@ class SpilledChunk:
 
     def __init__(self, chunk: Chunk, file: BinaryIO) -> None:
         arrays = (chunk.rows, chunk.fingerprints, chunk.busy)
+        # The three arrays are appended to `file` as raw bytes, from `offset` on.
         self.shapes = [(array.shape, array.dtype) for array in arrays]
         self.length = len(chunk)
         self.first = chunk.first

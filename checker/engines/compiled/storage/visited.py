@@ -204,6 +204,7 @@ class VisitedSet:
                     for lo, hi in ranges
                 ],
             )
+        # A state that occurs several times in the batch counts as new only at its first occurrence.
         return np.array(
             self.starmap(
                 visited.resolve_duplicates,

@@ -78,15 +78,18 @@ class CheckTables:
         self._affected: dict[SlotSet, AffectedChecks] = {}  # by set of changed slots
         # The results of `trigger`: by changed slots, and the new values of the leading slots.
         self._trigger_ranges: dict[tuple[SlotSet, tuple[int, ...]], tuple[int, int, int]] = {}
+        # By slot: the checks and bundles of the invariants that read it.
         self._invariants_by_slot: dict[Slot, list[int]] = {}
         self._single: list[list[Predicate]] = [[] for _ in model.layout.slots]  # on one slot
         self._constant: list[int] = []  # invariants that read no slot
         self._add_properties(model)
+        # A pseudo-predicate of no property, which "fails" where the environment has no moves left.
         has_budget = Predicate(
             model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None
         )
         self.budget_check = self._add_check(prop=-1, predicate=has_budget)
         self._index_invariants()
+        # By slot: the functions that extract the parts of its value that multi-slot checks use.
         self._projections = common_projections(self.predicates)
         # By slot and projected key: the index of that class of values, and its first value.
         self._classes: list[dict[Hashable, tuple[int, int]]] = [{} for _ in model.layout.slots]
@@ -159,6 +162,7 @@ class CheckTables:
         index, first = classes.setdefault(key, (len(classes), value_id))
         if first != value_id:
             self._aliases[value_id] = first
+        # The number of the value's class among those of its slot.
         self.index_in_slot.append(index)
         self.may_violate.append(self._may_violate(slot, value))
 
@@ -278,6 +282,7 @@ class CheckTables:
         Missing nodes are created. All values of one class lead to the same node.
         """
         lookup = self.lookup
+        # `_aliases` maps a value to the first of its class. If it is empty, no two share a class.
         if not self._aliases:
             return lookup.walk(node, path)
         for value in path:
@@ -285,6 +290,7 @@ class CheckTables:
             if child is None:
                 child = lookup.walk(node, (self._aliases.get(value, value),))
                 if value in self._aliases:
+                    # Link the value itself too, because the kernels know nothing of aliases.
                     lookup.put(node, value, child)
             node = child
         return node

@@ -95,6 +95,7 @@ class LookupTrie:
         """Remove all entries with this result. No kernel may be running."""
         for key in [key for key, stored in self.entries.items() if stored == result]:
             del self.entries[key]
+        # The array copies cannot delete entries, so empty them and queue every entry again.
         self.views = [LookupView() for _ in self.views]
         self._new = array("q", chain.from_iterable(self.entries.items()))
 

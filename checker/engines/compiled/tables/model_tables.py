@@ -30,6 +30,7 @@ class Tables(StepTables):
 
     def _arrays(self, view: LookupView) -> TableArrays:
         """Return the tables as arrays, reusing the snapshot in `view` if nothing was added."""
+        # The tables only grow, so equal lengths mean that the snapshot is current.
         size = (
             self.entry_count,
             len(self.values),
@@ -92,6 +93,7 @@ def tables_for(model: Model, wide: bool, views: int) -> Tables:
     """
     learned = {} if model.hints.learned is None else model.hints.learned
     tables: Tables | None = learned.pop("compiled", None)
+    # `widen` discards failures, so a single failed outcome would come to look disabled.
     if (
         tables is not None
         and not tables.has_failed_outcome

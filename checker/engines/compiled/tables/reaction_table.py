@@ -43,6 +43,7 @@ class InternedReactions(ValueTable):
         """`wide` selects 128-bit fingerprints. `views` counts the kernels' copies of the trie."""
         super().__init__(model, wide)
         self.lookup = LookupTrie(views)
+        # By step: the first exception that it raised.
         self.causes = Causes()
         self._unchanged = (0,) * self.width  # the fingerprint change of a step that writes nothing
         # By reaction: its input channel or -1, the start and end of its rows in `change`, the same
@@ -116,6 +117,7 @@ class InternedReactions(ValueTable):
         touched = {*new_ids, *dict(looked_up)}
         if takes is not None:
             touched.add(takes)
+        # The range of invariants to recheck after this step.
         checks = self.checks.trigger(touched, new_ids)
         changes = self.change.extend([*new_ids.items()])
         appended = self.appended.extend(looked_up)

@@ -96,6 +96,7 @@ class StepTables(InternedReactions):
         self.disabled_steps.extend([(0,) * self.disabled_steps.width] * len(self.values))
         for index in range(len(steps)):
             self._add_step(index)
+        # Values that are already interned may disable steps too.
         for value_id, slot in enumerate(self.slots):
             self._mark_blocked(slot, value_id)
         for group in groups:
@@ -139,6 +140,7 @@ class StepTables(InternedReactions):
         if step.cost is not None:
             self._guarded.setdefault(step.cost[0], []).append(index)
         takes = step.footprint.takes
+        # Make the tables record the first message and the rest of each value of this channel.
         self._register_input(takes)
         self.input_channel.append(-1 if takes is None else takes)
         if takes is not None:
@@ -155,6 +157,7 @@ class StepTables(InternedReactions):
 
     def _add_selector(self, group: StepGroup) -> None:
         """Give each step of an action its only case, or a trie that selects one by a slot."""
+        # This hint names a slot whose value decides which slots the action accesses.
         dynamic = self.model.hints.dynamic_footprints.get((group.step.action, group.step.arguments))
         if dynamic is None:
             self.selector.extend([-1] * group.size)
@@ -231,11 +234,13 @@ class StepTables(InternedReactions):
         cases = self._case_groups.get(key)
         if cases is None:
             self._register_input(footprint.takes)
+            # Pair each slot with the id of its empty value, if only its emptiness matters.
             reads = [
                 (slot, self.intern(slot, ()) if slot in footprint.emptiness_only else WHOLE_VALUE)
                 for slot in footprint.reads
             ]
             cases = self._case_groups[key] = CaseGroup(footprint, reads, [])
+        # Cases are missing at first, and after `widen` has given the action more steps.
         is_new = len(cases.ids) < group.size
         while len(cases.ids) < group.size:
             cases.ids.append(self.start.append(self.lookup.new_node()))
@@ -282,8 +287,10 @@ class StepTables(InternedReactions):
                 case_id = self.lookup.get(case_id, row[selector])
                 if case_id is None:
                     case_id = self._select_cases(group, row[selector])[index - group.first]
+                # The selector's value disables the step or makes it raise, so nothing more is read.
                 if case_id < 0:
                     return
+            # An enabled step also needs the new values of its output channels and its budget.
             if (reaction := self._reaction(group, case_id, row)) >= 0:
                 self._memoize_appends(row, reaction, index)
 
@@ -299,9 +306,11 @@ class StepTables(InternedReactions):
         # The trie is keyed by the message, and then by each value or by whether it is non-empty.
         path = [row[slot] if empty == WHOLE_VALUE else row[slot] != empty for slot, empty in reads]
         if footprint.takes is not None:
+            # A negative head means that the input channel is empty.
             if (message := self.head.items[row[footprint.takes]]) < 0:
                 return DISABLED
             path.insert(0, message)
+        # A case without input has its result in place of a trie root.
         if not path:
             return int(roots[case_id])
         last = path.pop()
@@ -332,6 +341,7 @@ class StepTables(InternedReactions):
         try:
             values = [self.values[row[slot]] for slot in footprint.reads]
             effects = group.evaluate(footprint, head, values)
+            # This raises if the action has more outcomes than steps.
             group.require_steps(len(effects))
         except Exception as cause:
             return [self._fail_outcome(group, choice, cause) for choice in range(group.size)]

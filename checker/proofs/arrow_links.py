@@ -153,6 +153,7 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
     joiner, host, to_host, to_joiner = (
         (i, y, outgoing, incoming) if i.role == JOINER else (y, i, incoming, outgoing)
     )
+    # The greeting must head the channel to the host until it arrives, and be absent afterwards.
     greetings = [index for index, code in enumerate(to_host) if code in "CO-"]
     if any(code in "CO-" for code in to_joiner) or greetings != ([0] if host.role is None else []):
         return "BMIG is the first message on a link, and the only one"
@@ -166,6 +167,7 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
         return ARROW if joiner.knows else "nothing points over a link whose joiner does not know s"
     if not joiner.knows and host.knows and host.role == HOST and "c" not in to_joiner:
         return "a joiner that does not know s will receive a claim"
+    # A TURN carries no data on s, so it is skipped in looking for the first data.
     if not joiner.knows and to_joiner.replace("T", "").startswith("d"):
         return "a host's first data on s for a joiner that does not know s is a claim"
     return _violated_knowledge_conjunct(joiner, host, to_host) or _violated_knowledge_conjunct(
@@ -186,6 +188,7 @@ def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: 
         return "a broker that sends data on s knows s"
     if not sender.heard and "T" in in_flight:
         return "a broker that sends TURN has a next hop for s"
+    # A receiver without a next hop must get one from a greeting that precedes every TURN.
     announcements = [index for index, code in enumerate(in_flight) if code in "CO"]
     if (
         not receiver.heard
@@ -281,8 +284,10 @@ def induct(
     for case in cases(world):
         for before, m, reaction in paths(partial(_run, case), oracle):
             after = cast(ArrowBroker, reaction.broker)
+            # `_run` returns the sentinel HANDLER_RAISED if the handler raised an exception.
             raised = RAISED if reaction is HANDLER_RAISED else None
             near = link_end(after, case.y)
+            # The messages that the transition sends over the checked link, one letter each.
             sent = "".join(
                 message_letter(send.message) for send in reaction.sends if send.to == case.y
             )
@@ -318,6 +323,7 @@ def _run(case: ProofCase, oracle: Oracle) -> tuple[ArrowBroker, Message | None, 
     i = case.shape.broker(oracle)
     try:
         reaction, m = case.react(i, oracle)
+    # These come from the symbolic execution itself, and are no fault of the handler.
     except (Infeasible, Undecided):
         raise
     except Exception:  # raised by the handler under proof
@@ -482,6 +488,7 @@ def _cases_for(world: World, shape: BrokerShape) -> Iterator[ProofCase]:
                 if incoming.startswith(code)
             ]
             if after_delivery and (code or shape.roles[z] is not None):  # BMIG must come first
+                # Check the link that the message arrives on, and then the other one.
                 delivery = case(f"{kind} from a broker", _deliver(world, z, kind), z)
                 yield replace(delivery, link_states=after_delivery)
                 for y in near[1:]:
@@ -578,6 +585,7 @@ def _toggle_attachment(world: World) -> React:
     """Return the transition in which subscriber s1 attaches to or detaches from a broker."""
 
     def react(i: ArrowBroker, oracle: Oracle) -> tuple[Reaction, None]:
+        # `dropped` is the broker's state after it loses its connection to s1.
         if S1 in i.subscribers:
             return Reaction(BrokerNode(i, world.family).dropped(S1)), None
         return Reaction(i.joined_by(S1)), None

@@ -60,6 +60,7 @@ def number_between(low: Fraction | None, high: Fraction | None) -> int | float |
     integer = INT_MIN if low is None else max(INT_MIN, Fraction(math.floor(low) + 1))
     if integer <= INT_MAX and (high is None or integer < high):
         return int(integer)
+    # The least float above `low` is the successor of the greatest float that is at most `low`.
     near = -math.inf if low is None else _floor_float(low)
     for candidate in (near, math.nextafter(near, math.inf)):
         if (
@@ -138,10 +139,12 @@ class _Attribute:
         rank = model.eval(self.rank, model_completion=True).as_long()
         if kind == BOOLEAN:
             return bool(z3.is_true(model.eval(self.truth, model_completion=True)))
+        # An odd rank is a gap between constants, and rank 2k is the k-th constant.
         if rank % 2:
             return self.gap_value(int(kind), int(rank))
         if kind == STRING:
             return self.strings[int(rank) // 2]
+        # Constants are stored as exact fractions. An event holds a 64-bit integer or a float.
         number = self.numbers[int(rank) // 2]
         return int(number) if number.denominator == 1 and abs(number) < 2**63 else float(number)
 
@@ -165,6 +168,7 @@ class _Attribute:
 
     def satisfies(self, c: Constraint) -> z3.BoolRef:
         """Return the formula: the attribute satisfies the constraint."""
+        # Every other operator, even "!=", fails if the attribute is absent.
         if c.operator == "exists":
             return self.exists == bool(c.value)
         # Pairs of a kind ("b", "n" or "s") and a value. Only "in" may have several.
@@ -176,6 +180,7 @@ class _Attribute:
             return z3.And(self.exists, self.equals(k, v))
         if c.operator == "!=":
             return z3.And(self.exists, z3.Not(self.equals(k, v)))
+        # The remaining operators compare order, and ranks are ordered like the values.
         rank = self._rank(v)
         same_kind = self.kind == (NUMBER if k == "n" else STRING)
         if c.operator == "prefix":  # the strings with a prefix form an interval
@@ -257,6 +262,7 @@ def find_event(
     model = solver.model().translate(z3.main_ctx())
     values = ((a.name, a.value(model)) for a in attributes.values())
     witness: Attributes = tuple((name, value) for name, value in values if value is not None)
+    # Check the encoding against the real matcher. Under "dense" the values are placeholders.
     if order == "values" and not (
         all(matches(f, witness) for f in matching)
         and not any(matches(f, witness) for f in excluded)

@@ -157,6 +157,7 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
         s: effect.after.get(slot, effect.before[slot]).sent for s, slot in world.subscriber.items()
     }
     for slot, messages in effect.after.sent.items():
+        # Only channels, and the queues of messages that a failed link returns, are checked.
         if slot not in channels and slot not in effect.slot_map.returned:
             continue
         for m in messages:
@@ -211,10 +212,12 @@ def broker_violations(
         and (violation := p.one_next_hop(after))
     ):
         yield ONE_NEXT_HOP, violation
+    # The remaining two properties concern only the broker's timestamps.
     if "timestamps" in unchanged:
         return
     for s, slot in world.subscriber.items():
         if TIMESTAMP_BOUND in properties:
+            # The subscriber's state after the step, whose send counter is the bound.
             clock = effect.after.get(slot, effect.before[slot])
             if violation := p.timestamp_bound(changed, clock):
                 yield TIMESTAMP_BOUND, violation
@@ -272,14 +275,17 @@ def misrouted_message(m: Message, channel: Channel | None, world: World) -> Viol
     if channel is None:
         is_allowed = isinstance(m, Pub | Rep)
     elif channel[0] in world.publisher:
+        # `sent_for` lists the intended subscribers, which only a broker fills in.
         is_allowed = isinstance(m, Pub) and not m.sent_for
     elif channel[0] in world.subscriber:
+        # A subscriber speaks only for itself, unless the protocol's messages are anonymous.
         is_allowed = isinstance(m, Sub | Uns | Mig) and (
             m.subscriber == channel[0] or not world.rules.names_subscribers
         )
     elif channel[1] in world.subscriber:
         is_allowed = isinstance(m, Pub | Rep | Filters)
     else:
+        # The channel connects two brokers.
         is_allowed = type(m) in world.protocol.handlers
     if is_allowed:
         return None
@@ -351,6 +357,7 @@ def induct(
             continue
         run = partial(execute_step, universe, local, overlays=overlays, properties=properties)
         for outcome in paths(run, oracle):
+            # The step is disabled on this path.
             if outcome is None:
                 continue
             frame, violations = outcome
@@ -392,6 +399,7 @@ def execute_step(
     try:
         context = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
         disabled = local.step.act(context)
+    # These come from the symbolic execution itself, and are no fault of the handler.
     except (Infeasible, Undecided):
         raise
     except Exception as error:  # raised by the handler under proof
@@ -411,6 +419,8 @@ def transition_label(step: Step, head: Message | None, world: World) -> str:
     """
     arguments = dict(step.arguments)
     if head is None:
+        # Attaching and detaching a publisher are counted apart from the same moves of a subscriber.
+        # Only a crash has the argument "state", such as "volatile".
         client = (
             "publisher" if step.action in ("attach", "detach") and "publisher" in arguments else ""
         )
@@ -462,6 +472,7 @@ def confirm_counterexample(
         message=head,
         before=before,
     )
+    # A step that raises has no next state, so it is reported without a replay.
     if violation.conjunct == RAISED:
         return counterexample(violates_property=True, violation=violation, after=before)
     after = fire(model, step, before)

@@ -83,6 +83,7 @@ def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | N
     if parent.hop is None:
         fresh = parent.newest == now and outranks_or_equals(parent.leader, child.leader)
         return None if child.newest < now or fresh else LEADER_IS_CURRENT
+    # Compare by round, then by leader. If both are equal, the earlier acceptance ranks higher.
     if parent.newest > child.newest:
         return None
     if parent.newest < child.newest or not outranks_or_equals(parent.leader, child.leader):
@@ -173,7 +174,9 @@ def check_transition(
     me = symbolic_broker(oracle, ME, OTHER)
     other = symbolic_broker(oracle, OTHER, ME)
     details: list[tuple[str, object]] = [("now", now), ("misses", misses), ("before", me.member)]
+    # A heartbeat that `me` has sent and that is not yet received.
     in_flight = Heartbeat(oracle.pick(LEADER_NAMES), now) if other_role == RECEIVER else None
+    # Assume the invariant before the step. A receiver's own state plays no part in it.
     if other_role != RECEIVER:
         details.append((other_role, other.member))
         oracle.assume(round_violation(other, now) is None)
@@ -188,6 +191,7 @@ def check_transition(
         beat = Heartbeat(oracle.pick(LEADER_NAMES), now)
         details.append(("hears", beat))
         oracle.assume(other_role != SENDER or sender_violation(other, beat, now) is None)
+        # Only an accepted heartbeat is of interest. `me` then follows its sender, and relays it.
         oracle.assume(i.takes(beat, now, misses, readings))
         after = TimedMember(i.follows(beat, OTHER), oracle.symbol("later"))
         in_flight = in_flight or beat
@@ -195,13 +199,16 @@ def check_transition(
         oracle.assume_at_most(me.accepted_at + 1, after.accepted_at)
         oracle.assume_at_most(other.accepted_at + 1, after.accepted_at)
     elif reaction == START_ROUND:
+        # Only a leader, which has no next hop, starts a round, and only once per period.
         oracle.assume(i.hop is None and i.newest < now)
         after = me._replace(member=i.begins(now))
         in_flight = in_flight or Heartbeat(i.leader, now)
     elif reaction == BECOME_LEADER:
         oracle.assume(i.hop is not None and i.missed > misses)
+        # `stands` makes the broker a leader.
         after = me._replace(member=i.stands(now))
     else:
+        # NEXT_PERIOD: time passes for both brokers.
         after = end_period(me, now, misses, oracle)
         other = end_period(other, now, misses, oracle)
         now += 1
@@ -232,6 +239,7 @@ def end_period(timed: TimedMember, now: int, misses: int, oracle: Oracle) -> Tim
     start. `now` is the current round and `misses` the number of missed heartbeats tolerated.
     """
     member = timed.member
+    # A leader has no next hop. It must have started this round, and never misses one.
     oracle.assume(member.newest == now if member.hop is None else member.missed <= misses)
     if member.hop is None:
         return timed

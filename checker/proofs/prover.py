@@ -117,6 +117,7 @@ class Prover:
             obstacle = why_not_applicable(name, definition) or why_readings_unsupported(
                 name, readings
             )
+            # NOT_APPLICABLE stands unless `_prove_property` runs and replaces it.
             proof = Proof(
                 protocol=protocol,
                 readings=readings.as_dict(protocol),
@@ -184,6 +185,8 @@ class Prover:
         There is one result per variant of the network assumptions, and partial results survive
         Undecided. Return the name of the other protocol whose cached results were reused, or "".
         """
+        # The parts of the protocol that the proof depends on. Its name is left out, so that
+        # protocols with the same handlers share a proof.
         key = (
             tuple(definition.handlers.items()),
             definition.migrate,
@@ -211,6 +214,7 @@ class Prover:
         results: list[InductionResult],
     ) -> set[str]:
         """Append to `results` while proving; return the names of the readings that may matter."""
+        # Copies of the algorithm modules with the injected fault; None selects the originals.
         algorithms = apply(self.mutant) if self.mutant is not None else None
         oracle = Oracle(self.deadline)
         all_readings = {reading.name for reading in fields(readings)}
@@ -239,6 +243,7 @@ class Prover:
         used: set[str] = set()
         # Only this property assumes bounds on the symbolic integers.
         bounded = properties == (TIMESTAMP_BOUND,)
+        # A universe is the set of symbolic states under one variant of the network assumptions.
         for universe in universes(definition.name, readings, algorithms, bounded):
             results.append(InductionResult())
             observe = partial(self._report_progress, universe, properties)
@@ -271,6 +276,7 @@ def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     The proof of `arrow` (neighbours agree on a subscriber's direction) models plain links, without
     the optional layers against message loss, `acknowledged_links` and `custody`.
     """
+    # No proof models other ways of matching events or of replaying missed ones.
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
         return "the proof needs the readings matching=every-broker and replay=wanted"
     layers = [

@@ -49,6 +49,7 @@ class SymbolicInt:
             return SymbolicInt(self.oracle, self.terms, self.constant + sign * other)
         if not isinstance(other, SymbolicInt):
             return None
+        # Add the coefficients by variable. Variables that cancel out are dropped below.
         sums = dict(self.terms)
         for name, factor in other.terms:
             sums[name] = sums.get(name, 0) + sign * factor
@@ -191,6 +192,7 @@ class Oracle:
         # The empty path condition, which is the root of the cache, and the current one.
         self._start = self._path = _PathCondition(())
         self._solver = new_solver()
+        # The Z3 variable for each symbol name, created on first use.
         self._variables: dict[str, z3.ArithRef] = {}
 
     # ---- called during an execution --------------------------------------------------------------
@@ -210,10 +212,12 @@ class Oracle:
     def decide(self, atom: Atom) -> bool:
         """Return the truth value of a comparison, branching if both values are feasible."""
         relation, terms, constant = atom
+        # A comparison without variables needs no solver.
         if not terms:
             return constant <= 0 if relation == "<=" else constant == 0
         # The path condition for each outcome, or None where it is infeasible.
         yes, no = self._branches(atom)
+        # If both outcomes are feasible, option 0 takes the true one and a later path the false.
         holds = no is None or (yes is not None and self._branch(2) == 0)
         successor = yes if holds else no
         assert successor is not None
@@ -223,6 +227,7 @@ class Oracle:
     def assume_at_most(self, lower: object, upper: object) -> None:
         """Add `lower <= upper` to the path condition. Raises Infeasible."""
         difference = lower - upper  # type: ignore[operator]
+        # Both operands are concrete, so there is nothing to add to the path condition.
         if isinstance(difference, int):
             self.assume(difference <= 0)
         else:
@@ -315,6 +320,7 @@ class Oracle:
         self._solver.push()
         try:
             if self.deadline is not None:
+                # Z3 takes milliseconds, and would read 0 as no limit.
                 self._solver.set("timeout", max(1, int(1000 * (self.deadline - time.monotonic()))))
             self._solver.add(*expressions)
             result = self._solver.check()

@@ -132,6 +132,7 @@ def universe_config(
         {"id": "leave", "do": "detach", "publisher": "p1"},
         {"id": "come", "do": "attach", "publisher": "p1", "to": B1},
     ]
+    # Budgets of unscripted actions. A proof takes single steps, so one of each is enough.
     free = {"publish": 1, "losses": 1}
     if "attach" in protocol.moves:
         free["client-moves"] = 1
@@ -223,6 +224,7 @@ class Universe:
     model: Model = field(init=False)
     world: World = field(init=False)
     used_readings: TrackedReadings = field(init=False)
+    # Caches a broker's possible routing tables, by its possible neighbours.
     _tables: dict[tuple[BrokerId, ...], tuple[tuple[Entry, ...], ...]] = field(
         init=False, default_factory=dict
     )
@@ -230,6 +232,7 @@ class Universe:
     def __post_init__(self) -> None:
         config = universe_config(self.protocol, self.readings, self.assumptions)
         self.used_readings = TrackedReadings(config.readings)
+        # The model reads through a proxy, which records the readings that the proof depends on.
         config = replace(config, readings=cast(Readings, self.used_readings))
         self.world = config.world(self.algorithms)
         self.model = build(self.world, ())
@@ -290,6 +293,7 @@ class Universe:
             state: list[Any] = list(start)
             state[world.overlay] = overlay
             for b, slot in world.broker.items():
+                # Only the topology is explored, so each broker restarts in a state that fits it.
                 state[slot] = initial_broker(world, overlay, b)
             for step in steps:
                 after = fire(self.model, step, tuple(state))
@@ -306,6 +310,7 @@ class Universe:
         overlay affects only the new overlay. Overlays in which the step is disabled are left out.
         """
         migrates = step.action in ("migrate", "merge", "turn")
+        # The step cannot tell overlays apart, so any one will do.
         if self.world.overlay not in step.footprint.reads:
             return (self.overlays[0],)
         _, select = self._footprint_selector(step)
@@ -350,6 +355,7 @@ class Universe:
             and world.broker[local.focus] not in footprint.reads
         ):
             return None
+        # `channel` is the (sender, receiver) pair that the step dequeues from, if any.
         channel_of = {
             slot: ends for ends, slot in (*world.channel.items(), *world.returned.items())
         }
@@ -478,6 +484,7 @@ class Universe:
             chosen for chosen in subsets(others) if sender not in others or sender in chosen
         ]
         attached = [chosen for chosen in ((S1, S2), (S2,)) if sender != S1 or S1 in chosen]
+        # The events held for subscribers: none, or two for s1 and one for s2.
         queues = ((), ((S1, (E1, E2)), (S2, (E1,)))) if self.protocol.queues else ((),)
         stamps = {
             s: Timestamp(*(cast(int, oracle.symbol(f"T({s}).{part}")) for part in "th"))
@@ -509,13 +516,19 @@ class Universe:
     def _all_tables(self, others: tuple[BrokerId, ...]) -> tuple[tuple[Entry, ...], ...]:
         """Return the routing tables that combine any next hop, or none, for each filter of s1 with
         at most one entry of s2. `others` are the broker's possible neighbours.
+
+        An entry is (filter, next hop, subscriber). If the protocol's entries name no subscriber,
+        return every set of entries instead.
         """
         hops: tuple[Interface, ...] = (*others, S1)
         # Anonymous entries have no owner, so any set of them is a valid table.
         if not self.protocol.names_subscribers:
             return subsets(tuple(Entry(f, z, NOBODY) for f in FILTERS for z in hops))
+        # `bounded` is set for the proof that no stored timestamp exceeds its subscriber's send
+        # counter. That proof covers only tables with one filter, a limit that `SCOPE` reports.
         filters = FILTERS[:1] if self.bounded else FILTERS
         s1_choices = [[None, *(Entry(f, z, S1) for z in hops)] for f in filters]
+        # Messages are mostly about s1, so s2 needs only to be unrouted, remote or local.
         s2_choices = [None, Entry(F1, others[0], S2), Entry(F1, S2, S2)]
         return tuple(
             tuple(sorted(entry for entry in chosen if entry is not None))
@@ -548,6 +561,7 @@ class Universe:
     def message(self, channel: Channel, oracle: Oracle) -> Message:
         """Return an arbitrary message that the protocol can send on `channel`."""
         u, v = channel
+        # `u` is the sender and `v` the receiver.
         if u in self.world.publisher:
             return Pub(oracle.pick(EVENTS))
         if v in SUBSCRIBERS:
@@ -559,6 +573,7 @@ class Universe:
 
     def _message_of_kind(self, kind: type, oracle: Oracle) -> Message:
         """Return an arbitrary message of class `kind`, about subscriber s1 where it names one."""
+        # NOBODY is the subscriber field of a protocol whose subscriptions are anonymous.
         s = S1 if self.protocol.names_subscribers else NOBODY
         match kind.__name__:
             case "Sub" | "Uns":
@@ -628,6 +643,7 @@ class Universe:
         `bounded`, the number is at most the send counter of `s` and the hop count at least
         `minimum`.
         """
+        # The message still has both fields, so they get a constant.
         if not self.protocol.timestamps:
             return 0, 0
         t = oracle.symbol(f"{prefix}.t" if prefix else "t")
@@ -670,6 +686,7 @@ def universes(
     """
     definition = PROTOCOLS[protocol]
     for assumptions in VARIANTS:
+        # "bounce" says when undelivered events return to their sender, which needs queues.
         if definition.queues or "bounce" not in assumptions:
             yield Universe(
                 definition, readings, assumptions, algorithms=algorithms, bounded=bounded

@@ -98,6 +98,7 @@ def find_witness(
 @cache
 def scenarios_by_size() -> tuple[Scenario, ...]:
     """Return the bundled scenarios: lossless ones first, then by size."""
+    # The "peers-" scenarios are benchmarks with up to millions of states.
     scenarios = [
         load_scenario(name) for name in bundled_scenarios() if not name.startswith("peers-")
     ]
@@ -112,6 +113,7 @@ def find_state_violation(
     """Return any violation of a state property or raising step, and the number of states."""
     system = scenario_system(config, mutant=mutant)
     result = check_system(system, options=EngineOptions(max_states=MAX_STATES, first=True))
+    # `failure` is a step that raised an exception, which counts against any property.
     trace = result.traces.get(name) or (result.failure.trace if result.failure else None)
     if trace is None or trace.violation is None:
         return None, result.stats.states
@@ -135,6 +137,7 @@ def find_timestamp_decrease(
     while queue:
         state = queue.popleft()
         for step, after in successors(model, state):
+            # A volatile crash erases a broker's timestamps by design, so it is exempt.
             for b, slot in world.broker.items():
                 if (
                     state[slot] is not after[slot]

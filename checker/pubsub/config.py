@@ -116,6 +116,7 @@ def make_config(
     """
     name = scenario.protocol if protocol is None else protocol
     _require_known("protocol", name, KNOWN_PROTOCOLS)
+    # This pseudo-protocol checks only how brokers build their tree, so clients are dropped.
     if name == OVERLAY:
         scenario = overlay_only(scenario)
     if readings is not None:
@@ -158,6 +159,7 @@ def make_config(
         require_applicable(name, values, has_heartbeats)
     except ValueError as error:
         raise UsageError(str(error)) from None
+    # `removed` names the deprecated readings in use, each of which disables a mechanism.
     if values.removed:
         warn(
             f"reading {min(values.removed)} is deprecated; use --mutant (`roamcheck list mutants`)",
@@ -230,6 +232,8 @@ def select_properties(
             reading = PROPERTIES[requested].reading or ""
             setting = f"{reading}={KNOWN_READINGS[reading][1]}"
             raise UsageError(f"property {requested} needs another reading; add --reading {setting}")
+    # OVERLAY checks only how brokers build their tree. By default, leave out the properties that do
+    # not apply to it, instead of reporting each as not applicable.
     if protocol == OVERLAY and not properties:
         available = [
             p for p in available if not_applicable(PROPERTIES[p], KNOWN_PROTOCOLS[protocol]) is None
@@ -246,6 +250,8 @@ def overlay_only(scenario: Scenario) -> Scenario:
             f"protocol {OVERLAY} checks only the heartbeat overlay, and this scenario has none;"
             ' add [overlay] kind = "heartbeat", or choose another protocol'
         )
+    # Keep the scripted moves that act on a link or a broker. `after` lists the ids of the moves
+    # that must fire first.
     kept = {move.id: move for move in scenario.moves if move.link or move.broker}
     predecessors = {move.id: move.after for move in scenario.moves}
 
@@ -276,8 +282,10 @@ def deviates_from_paper(reading: str | None, scenario: Scenario, values: Reading
     """Return whether the pseudocode option `reading` has its first alternative value, in
     `values` or in a single move of the scenario. True if `reading` is None.
     """
+    # KNOWN_READINGS lists the values of each option, with the first alternative at index 1.
     if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:
         return True
+    # `replay` is the only option that a move can override: False declines missed events.
     return reading == "replay" and any(move.replay is False for move in scenario.moves)
 
 
@@ -287,6 +295,7 @@ def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]
     """
     free = scenario.free
     needed = [_move_kind(move) for move in scenario.moves]
+    # A kind is needed if a scripted move uses it, or if it has a budget of unscripted moves.
     budgets = {
         "detach": free.client_moves,
         "link-down": free.link_failures + free.link_changes,

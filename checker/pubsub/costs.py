@@ -125,11 +125,13 @@ class CausalGraph:
         self.initial_items = [
             item for slot in self.slots for item in self.items(slot, initial[slot])
         ]
+        # Nothing causes the items of the initial state, so each starts a chain.
         for node, item in enumerate(self.initial_items, offsets[0] + 1):
             self.chain_starts[kind(item)].add(node)
         # The edges of node n are those from index out[n] up to out[n + 1].
         self.graph.out.extend([0, 0])  # the sink has no edges
         for i, row in enumerate(rows):
+            # The (target, weight) pairs that leave this state's node and each of its items.
             edges: list[list[tuple[int, int]]] = [[] for _ in range(offsets[i], offsets[i + 1])]
             state = self.tagged_state(row, offsets[i] + 1)
             if observe is not None and (now := monotonic()) >= next_report:
@@ -160,6 +162,7 @@ class CausalGraph:
             events.append(event)
             return event
 
+        # Used only to visit every event id in the broker's state; the copy is discarded.
         map_events(value, None, collect)
         return events
 
@@ -178,6 +181,7 @@ class CausalGraph:
                     state[slot], None, lambda event: TaggedEvent(event, next(numbers))
                 )
                 continue
+            # A message is recognized later by its id(), and its event by the node in its tag.
             copies = []
             for message in self.items(slot, state[slot]):
                 number = next(numbers)
@@ -215,6 +219,7 @@ class CausalGraph:
                 node += 1
                 # Non-zero if this very message is still queued, or was forwarded unchanged.
                 previous = self.message_nodes.get(id(item), 0)
+                # A message counts as sent if it is new, or is the consumed one being forwarded.
                 if slot in self.channels and previous in (0, head):
                     sent += 1
                 # Find the item's cause. An event is tagged with the node that held it. Any other
@@ -225,6 +230,8 @@ class CausalGraph:
                 else:
                     source = previous or (head if weight else 0)
                 if source:
+                    # Only effects of the delivery gain its weight. The copy that a sender keeps of
+                    # a message in doubt has not travelled.
                     extends_chain = source == head and slot not in self.in_doubt_slots
                     yield source, node, weight if extends_chain else 0
                 else:
@@ -236,6 +243,7 @@ class CausalGraph:
         packed into one integer (see `unpack_chain`).
         """
         ends = dict(step.arguments)
+        # On an acknowledged link, a frame wraps the payload.
         inner = message.message if isinstance(message, Frame) else message
         # A message that already names its subscribers needs no matching.
         matched = isinstance(inner, Rep | PubFor) or bool(getattr(inner, "matched", ()))
@@ -244,6 +252,7 @@ class CausalGraph:
         if is_broker_link:
             weight += BROKER_LINK_WEIGHT
         if ends["to"] not in self.clients and not matched:
+            # The receiving broker counts as one matching.
             weight += 1
         return weight
 
@@ -270,6 +279,7 @@ def worst_case_cost(
     causal.build_edges(observe)
     path_weights = longest_paths(causal.graph, causal.weights)
     messages = len(causal.initial_items) + path_weights[1]  # node 1 is the initial state
+    # The longest causal chain for each kind of message that can start one.
     chains = {
         name: max(path_weights[node] for node in causal.chain_starts[name])
         for name in dict.fromkeys(KINDS.values())
@@ -357,6 +367,7 @@ def map_events(value: Any, hint: Any, function: Callable[[str], str]) -> Any:
         return replace(value, **parts) if is_dataclass(value_type) else value._replace(**parts)
     if isinstance(value, tuple):
         item_hints = get_args(hint)
+        # `tuple[X, ...]` has one hint for all items; a fixed-length tuple has one for each.
         item_hints = item_hints[:1] * len(value) if item_hints[-1] is ... else item_hints
         return tuple(
             map_events(item, part, function) for item, part in zip(value, item_hints, strict=True)

@@ -29,6 +29,7 @@ def load_scenario(name: str) -> Scenario:
 
     Raises FileError or ScenarioError.
     """
+    # A name that looks like a path is never bundled, so a missing file is reported as such.
     if exists(name) or name.endswith(".toml") or "/" in name:
         return parse_scenario(
             read_text(name),
@@ -38,6 +39,7 @@ def load_scenario(name: str) -> Scenario:
         )
     library = bundled_scenarios()
     if name not in library:
+        # Suggest a file whose suffix was left off, or else a bundled scenario with a similar name.
         files = [name + suffix for suffix in (".py", ".toml") if exists(name + suffix)]
         near = files or difflib.get_close_matches(name, library, n=1)
         hint = f"did you mean {near[0]}?" if near else "see `roamcheck list scenarios`"

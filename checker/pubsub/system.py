@@ -116,6 +116,8 @@ class ScenarioSystem(System):
             raise UsageError(
                 f"{self.name}: a bare overlay cannot run over sockets; add --protocol mft-pubsub"
             )
+        # Over TCP, each end notices a failed link by itself, undelivered messages return in a later
+        # step, and messages to and from clients are queued.
         return self.assuming(world="real", notice="apart", bounce="later", client_links="queued")
 
     def require_applicable(self) -> None:
@@ -141,6 +143,8 @@ class ScenarioSystem(System):
 
     @property
     def trace_files(self) -> TraceFiles:
+        # File names omit the default readings, "printed". A mutant's trace cannot be replayed, so
+        # it gets no file stem.
         name = f"{self.name}.{self.config.protocol}.{readings_label(self.config)}"
         return TraceFiles(
             stem=None if self.mutant else name.removesuffix(".printed"),
@@ -166,6 +170,7 @@ class ScenarioBuilder(ModelBuilder):
 
     def __init__(self, system: ScenarioSystem) -> None:
         self.system = system
+        # Counts the outcomes of the pseudocode's conditions; None unless `count_guards` set it.
         self.coverage: GuardCoverage | None = None
 
     @cached_property
@@ -196,6 +201,7 @@ class ScenarioBuilder(ModelBuilder):
         never fire or may wait forever.
         """
         yield from scenario_warnings(self.system.config.effective_scenario())
+        # Only a complete search shows that a move never fires.
         if model is None or exploration is None or not exploration.complete:
             return
         for step in (model.steps[index] for index in exploration.unfired):
@@ -279,6 +285,7 @@ class ScenarioDeployment(Deployment):
         }
         variants["radio = silent"] = self.allowing_losses(ALTERNATIVE_LOSSES)
         for difference, variant in variants.items():
+            # Skip a variant that the system already assumes.
             if variant.config.assume != self.system.config.assume:
                 yield difference, variant
 

@@ -247,6 +247,7 @@ def _header_data(header: Header) -> dict[str, JSON]:
     breach: JSON = None
     if violation is not None:
         breach = {"conjunct": violation.conjunct, "values": dict(violation.values)}
+    # A legacy header is recognized by its lack of `world`, so it is written back without one.
     encode_assumptions = assumptions_data if header.is_legacy else header_assumptions
     return {
         "format": _required_format(header),
@@ -306,6 +307,7 @@ def loads(text: str, where: str) -> ScenarioRecording:
         for entry in lines[: header.length]:
             number, line = entry
             steps.append(_read_step(_parse_object(line), len(steps) + 1, header.is_legacy))
+        # A truncated trace is reported at the line after the last one read.
         number += 1
         if len(steps) < header.length:
             problem = f"the trace is truncated: it ends after {len(steps)} of {header.length} steps"
@@ -375,6 +377,7 @@ def _parse_object(line: str) -> dict[str, object]:
 
 def _read_header(data: dict[str, object]) -> Header:
     """Validate the first line of a trace file. Raises FieldError."""
+    # A file from a later release gets advice to upgrade, instead of "unknown format".
     if problem := formats.newer_version_problem(data.get("format"), data.get("version")):
         raise FieldError((), None, problem, formats.UPGRADE_HINT)
     actual_format = show(data.get("format")) if "format" in data else None
@@ -525,6 +528,7 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
         if name != "notice"
     }
     notice = table.choice("notice", (*ASSUMPTIONS["notice"], BROKERS_APART), "together")
+    # In a legacy header, "apart" applied only to links between brokers.
     values["notice"] = BROKERS_APART if notice == "apart" and "world" not in table.data else notice
     world = table.choice("world", tuple(WORLDS), "ideal")
     lossy = (
@@ -532,6 +536,7 @@ def _read_assumptions(table: Table, scenario: Scenario) -> Assumptions:
         if table.require("lossy", "[] stands for every kind of message") is not None
         else ()
     )
+    # The kinds of message that can be lost are stored twice, and both copies must agree.
     if lossy != scenario.assume.lossy:
         raise FieldError(
             ("assumptions", "lossy"),
@@ -559,6 +564,7 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
     kind = table.choice("kind", ARGUMENTS)
     # Of the valid argument lists, take the one that the line comes closest to.
     required = max(ARGUMENTS[kind], key=lambda names: sum(name in data for name in names))
+    # An environment step may name the scripted move of the scenario that it performs.
     optional = () if kind in NON_MOVE_ACTIONS else ("move",)
     table.reject_unknown_keys(("step", "kind", *required, *optional, "message", "digest"))
     stored_number = _read_integer(table, "step")
@@ -572,6 +578,7 @@ def _read_step(data: dict[str, object], number: int, is_legacy: bool) -> Recorde
         if name in required or name in data
     )
     table.require("message", "the message that the step consumes, or null")
+    # A legacy trace, from an earlier release, stores some messages in an older form.
     stored = upgrade_message(data["message"]) if is_legacy else data["message"]
     try:
         message = None if stored is None else message_from_data(stored)

@@ -56,15 +56,18 @@ def legacy_value(value: Any) -> Any:
     """Return a state or message without the subscribers' sequence numbers at arrival, which legacy
     traces lack, so that it can be compared with one.
     """
+    # A legacy route reversal (TURN) lists bare names instead of (subscriber, number) pairs.
     if isinstance(value, Turn):
         names: Any = tuple(entry.subscriber for entry in value.turned)
         return Turn(names)
     if isinstance(value, ArrowBroker):
+        # `came` holds the numbers that the broker stores.
         value = replace(value, came=())
     if is_dataclass(value) and not isinstance(value, type):
         parts = {f.name: legacy_value(getattr(value, f.name)) for f in fields(value) if f.init}
         return replace(value, **parts)
     if isinstance(value, tuple):
+        # `_make` preserves the type of a named tuple.
         return getattr(value, "_make", tuple)(map(legacy_value, value))
     return value
 
@@ -78,6 +81,7 @@ def find_correction(assume: Assumptions, step: Step, message: Message | None) ->
     is_volatile_crash = step.action == "crash" and ("state", "volatile") in step.arguments
     if is_volatile_crash and assume.bounce == "later":
         return VOLATILE_CRASH
+    # On an acknowledged link, a frame wraps the payload.
     payload = getattr(message, "message", message)
     if step.action == "deliver" and isinstance(payload, Turn):
         # Legacy route reversals (TURN) are all read with the sequence number 1.

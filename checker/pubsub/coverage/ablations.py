@@ -85,6 +85,7 @@ def ablated(
 
     A mutation or instrumentation that `algorithms` already carries is applied on top.
     """
+    # Only `Recompiled` modules carry a source transformation that must be preserved.
     if not isinstance(algorithms, Recompiled):
         return ablated_originals(removed)
     return recompile(
@@ -101,6 +102,7 @@ def ablated_originals(removed: frozenset[str]) -> Mapping[str, ModuleType]:
 
 def edited(module: str, text: str, removed: Collection[str]) -> str:
     """Return the source `text` of `module` with the edits of the `removed` mechanisms."""
+    # Mechanisms may share an edit, which must be applied only once.
     edits = dict.fromkeys(edit for name in EDITS if name in removed for edit in EDITS[name])
     for target, original, replacement in edits:
         if target == module:

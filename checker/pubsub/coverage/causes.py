@@ -60,6 +60,7 @@ class CauseFinder:
             after = fire(model, step, state)
             assert not isinstance(after, Disabled), "an engine's counterexample fires"
             state = after
+        # Map the Python lines to pseudocode lines, in the numbering of the paper `margin`.
         lines = sorted(
             cited_lines(covered, KNOWN_PROTOCOLS[config.protocol].margin),
             key=lambda part: (part.source, part.algorithm),
@@ -74,6 +75,7 @@ class CauseFinder:
         key = (*step_key, context.head, *context.values())
         lines = self.cache.get(key)
         if lines is None:
+            # Bound the memory used; a discarded entry is simply computed again.
             if len(self.cache) >= MAX_CACHED_STEPS:
                 self.cache.clear()
             lines = self.cache[key] = executed(step, state)

@@ -58,6 +58,7 @@ class GuardCoverage:
 
     def __init__(self) -> None:
         self.seen: dict[PrintedGuard, GuardCounts] = {guard: GuardCounts() for guard in guards()}
+        # The instrumented code identifies a condition by its citation, such as "TR19 Alg. 6 l.24".
         by_name = {guard.name(): counts for guard, counts in self.seen.items()}
 
         def record(name: str, value: object) -> object:
@@ -67,6 +68,7 @@ class GuardCoverage:
                 by_name[name].false += 1
             return value
 
+        # Copies of the algorithm modules in which each condition's value passes through `record`.
         self.algorithms: Mapping[str, ModuleType] = recompile(_instrumented, {_RECORDER: record})
 
 
@@ -174,6 +176,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
         or tests only configuration.
         """
         names = {node.id for node in ast.walk(test) if isinstance(node, ast.Name)}
+        # `rules` is the handlers' configuration argument; `readings` are locals derived from it.
         if test.lineno not in self.tags or names <= {"rules", *self.readings}:
             return test
         guard = PrintedGuard(self.module, self.function, self.tags[test.lineno], ast.unparse(test))

@@ -106,6 +106,7 @@ def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., ModuleType]:
         level: int = 0,
     ) -> ModuleType:
         absolute = resolve_name("." * level + name, (globals or {}).get("__package__"))
+        # SHORT_NAMES has the algorithm modules. `fromlist` is non-empty for `from … import …`.
         if absolute in SHORT_NAMES and fromlist:
             sibling = SHORT_NAMES[absolute]
             if sibling not in copies:
@@ -136,6 +137,7 @@ def reachable_functions(protocol: Protocol) -> frozenset[Function]:
         *(path for path in (protocol.migrate, protocol.on_link_down, protocol.returned) if path),
     ]
     pending = [_function(*path.split(".")) for path in entry_points]
+    # The code of subscribers and publishers is shared by all protocols.
     pending += [f for f in vars(ALGORITHMS["clients"]).values() if isinstance(f, FunctionType)]
     reached: dict[Function, None] = {}
     while pending:
@@ -199,6 +201,7 @@ class LineRange:
 @cache
 def transcribed_ranges(module: str) -> tuple[LineRange, ...]:
     """Return the algorithms that the module's docstring cites; none for a prose description."""
+    # The citations are in the first paragraph, and may be wrapped across lines.
     summary = " ".join((ALGORITHMS[module].__doc__ or "").partition("\n\n")[0].split())
     return tuple(
         LineRange(paper, int(number), int(first), int(last))

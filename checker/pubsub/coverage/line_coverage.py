@@ -25,11 +25,13 @@ class LineCoverage:
     """
 
     def __init__(self) -> None:
+        # The (module, Python line) pairs that have run.
         self.executed: SourceLines = set()
 
         def record(module: str, first: int, last: int) -> None:
             self.executed.update((module, line) for line in range(first, last + 1))
 
+        # Copies of the algorithm modules that call `record` before each line that cites the paper.
         self.algorithms: Mapping[str, ModuleType] = recompile(_instrumented, {_RECORDER: record})
 
     def clear(self) -> None:
@@ -79,6 +81,7 @@ class _LineInstrumenter(ast.NodeTransformer):
         """Record the signature's lines when the function is entered."""
         self.generic_visit(node)
         first = node.body[0].lineno
+        # The call goes after a docstring, which must remain the first statement.
         after = 1 if ast.get_docstring(node, clean=False) is not None else 0
         node.body[after:after] = self.record(node, node.lineno, first - 1)
         return node
@@ -86,6 +89,7 @@ class _LineInstrumenter(ast.NodeTransformer):
     def generic_visit(self, node: ast.AST) -> ast.AST:
         """Insert the recorder calls into the node's statement lists."""
         super().generic_visit(node)
+        # These bodies run on import, not during a step.
         if isinstance(node, ast.Module | ast.ClassDef):
             return node
         for field in ("body", "orelse", "finalbody"):
@@ -101,6 +105,7 @@ class _LineInstrumenter(ast.NodeTransformer):
         """Return a coverage call if the statement, excluding its body, cites a pseudocode line."""
         if isinstance(statement, ast.FunctionDef | ast.Import | ast.ImportFrom):
             return []
+        # For a compound statement, only the header counts; its body gets calls of its own.
         body = getattr(statement, "body", None)
         last = (
             body[0].lineno - 1

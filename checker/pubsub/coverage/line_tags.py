@@ -51,6 +51,7 @@ def describe(lines: tuple[Lines, ...]) -> str:
     citations = []
     source = ""
     for part in lines:
+        # The name of the paper is omitted where it repeats the previous citation's.
         citations.append(
             str(part).removeprefix(f"{part.source} ") if part.source == source else str(part)
         )
@@ -115,6 +116,7 @@ def select_numbering(printed: tuple[LineRange, ...], margin: str) -> tuple[LineR
 def executed(step: Step, state: State) -> tuple[SourceLine, ...]:
     """Return the distinct source lines that `step` executes in `state`, in order of first visit."""
     context = step_input(step, state)
+    # A step that consumes a message is disabled while its channel is empty.
     if step.footprint.takes is not None and not state[step.footprint.takes]:
         return ()
     visited: dict[SourceLine, None] = {}
@@ -138,6 +140,7 @@ def _make_tracer(visited: dict[SourceLine, None]) -> Any:
         if module is None:
             name = str(frame.f_globals.get("__name__", ""))
             module = modules[frame.f_code] = SHORT_NAMES.get(name, "")
+        # Returning None turns off line tracing for this call.
         if not module:
             return None
         visited.setdefault((module, frame.f_lineno))

@@ -143,6 +143,7 @@ def mutated_source(mutant: Mutant, text: str | None = None) -> str:
     once.
     """
     lines = (text or source(mutant.module)).splitlines(keepends=True)
+    # One line number, counted from 1, for each occurrence of the text to replace.
     hits = [
         number
         for number in lines_of(mutant)
@@ -259,6 +260,7 @@ def is_killed(mutant: Mutant, kill: Kill) -> bool:
         or kill.property not in (*baseline.holds, STEP_FAILED)
     ):
         return False
+    # To detect a step that raises, check only properties that hold without the mutant.
     properties = baseline.holds if kill.property == STEP_FAILED else (kill.property,)
     return kill.property in violated(
         mutant, kill.scenario, kill.protocol, kill.readings, properties=properties, world=kill.world
@@ -304,6 +306,7 @@ def find_kill(mutant: Mutant) -> Kill | None:
             # Skip what cannot run, is too large for this round, or was tried in an earlier one.
             if baseline is None or not baseline.complete or baseline.states <= previous_limit:
                 continue
+            # The mutant may have more states than the original, so it gets a larger limit.
             violations = violated(
                 mutant,
                 scenario,
@@ -319,8 +322,10 @@ def find_kill(mutant: Mutant) -> Kill | None:
 
 def _kill_candidates(mutant: Mutant) -> Iterator[tuple[str, str, str]]:
     """Yield each (scenario, protocol, readings) in which to look for a kill."""
+    # The "peers-" scenarios are benchmarks with up to millions of states.
     scenarios = [name for name in bundled_scenarios() if not name.startswith("peers-")]
     for scenario, protocol in product(scenarios, protocols_of(mutant)):
+        # Some mutants of the Phoenix protocols show only under readings that no preset has.
         extra = EXTRA_READINGS if protocol in PHOENIX else ()
         for readings in (*NAMED_SETS, *extra):
             yield scenario, protocol, readings

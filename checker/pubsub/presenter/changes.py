@@ -70,6 +70,7 @@ def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
             yield f"R ({entry.filter}, {moved.next_hop} → {entry.next_hop}, {entry.subscriber})"
     for entry in removed:
         yield f"R − ({entry.filter}, {entry.next_hop}, {entry.subscriber})"
+    # Only a broker of the repaired protocol keeps a separate next hop per subscriber.
     if isinstance(old, ArrowBroker) and isinstance(new, ArrowBroker):
         yield from _diff_directions(old, new)
     for s in sorted({s for s, _ in (*old.timestamps, *new.timestamps)}):
@@ -112,11 +113,14 @@ def _diff_members(name: str, old: tuple[str, ...], new: tuple[str, ...]) -> Iter
 def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
     if (old.attached, old.broker) != (new.attached, new.broker):
         yield f"attached to {new.broker}" if new.attached else f"detached from {new.broker}"
+    # `wants` holds the subscriber's filters, and `sent` its send counter (the papers' t).
     yield from _diff_members("wants", old.wants, new.wants)
     if old.sent != new.sent:
         yield f"t {old.sent} → {new.sent}"
+    # `owed` holds the events that must be delivered to the subscriber.
     yield from _diff_members("owed", old.owed, new.owed)
     yield from _diff_members("unwanted", old.unwanted, new.unwanted)
+    # `received` and `published` only grow, so their tails are the new events.
     for e in new.received[len(old.received) :]:
         yield f"received {e}"
     if old.last_timestamp != new.last_timestamp:
@@ -214,6 +218,7 @@ def _format_overlay(overlay: Overlay) -> Iterator[str]:
     yield "next hops " + ", ".join(
         f"{b} → {overlay.follows(b) or 'leads'}" for b, _ in overlay.parents
     )
+    # Each is a path of brokers whose next hops are being reversed; its first broker is done.
     if overlay.turning:
         paths = "; ".join(", ".join(path[1:]) for path in overlay.turning)
         yield f"next hops still to reverse: {paths}"
@@ -221,6 +226,7 @@ def _format_overlay(overlay: Overlay) -> Iterator[str]:
         yield "radio links " + ", ".join(f"{u}–{v}" for u, v in overlay.radio)
         for i in overlay.members:
             if i.hop is not None:
+                # Rounds are stored relative to the current one, so `newest` is at most 0.
                 yield f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"
         for (u, v), beats in overlay.air:
             yield f"in flight from {u} to {v}: {', '.join(map(str, beats))}"

@@ -48,6 +48,7 @@ def explain_violation(trace: Trace, messages: list[TrackedMessage]) -> Explanati
     explanation = EXPLAINERS[trace.property](evidence)
     if config.scenario.overlay is None:
         return explanation
+    # With heartbeats, the network is quiescent only until the next period, so say that.
     return explanation._replace(detail=explanation.detail.replace(*NEXT_PERIOD))
 
 
@@ -100,6 +101,7 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
     carried = [m for m in evidence.messages if getattr(m.content, "event", None) == event]
     if not carried:
         return "No broker has forwarded it."
+    # Take the copy whose transit ended last. On a tie, prefer one that was not delivered.
     last = max(carried, key=lambda m: (m.ended_at or 0, m.fate != DELIVERED))
     route = f"Last seen in {describe(last.content)} from {last.sender} to {last.receiver}"
     return f"{route}: " + {
@@ -173,6 +175,8 @@ def explain_broken_route(evidence: Evidence) -> Explanation:
     """Explain how the chain of next hops to a subscriber fails, judging by its last element."""
     subscriber = evidence.values["subscriber"]
     home = evidence.values["attached to"]
+    # The path lists the brokers visited, and ends in the last next hop: the subscriber, "nowhere"
+    # (no entry), "(lost)" (its link failed), a broker seen before, or an unlinked one.
     path = evidence.values["path"].removesuffix(" (down)").split(" → ")
     last = path[-1]
     route = " → ".join(path)
@@ -222,6 +226,7 @@ def explain_stranded_event(evidence: Evidence) -> Explanation:
 
 def explain_wrong_hop_count(evidence: Evidence) -> Explanation:
     values = evidence.values
+    # T_i(s).h is the broker's stored hop count. It includes the last link, to the subscriber.
     expected = int(values["distance"]) + 1
     return Explanation(
         f"{values['broker']} records {values['T_i(s).h']} hops to {values['subscriber']};"
@@ -235,6 +240,7 @@ def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
     values = evidence.values
     broker = values["broker"]
     subscriber = values["subscriber"]
+    # "next hop" is the one that the broker stores, and "overlay" the one that the tree implies.
     hop = values["next hop"]
     if hop == "(lost)":
         return Explanation(

@@ -11,6 +11,7 @@ def readings_label(config: ScenarioConfig) -> str:
     """Return the name of the preset that equals the configuration's readings (interpretations of
     ambiguous pseudocode), or "mixed" if none does.
     """
+    # The choices that the protocol's own paper fixes override every preset.
     printed = KNOWN_PROTOCOLS[config.protocol].printed()
     has_overlay = config.scenario.overlay is not None
     sets = {name: named_set(name, has_overlay).with_values(printed) for name in NAMED_SETS}
@@ -45,6 +46,7 @@ def network_text(config: ScenarioConfig) -> str:
     free = config.scenario.free
     radio: str = assume.radio
     if radio != "reliable":
+        # An unreliable radio shows its budget of losses, and the kinds of message if restricted.
         kinds = f", {' '.join(assume.lossy)}" if assume.lossy else ""
         radio += f"({free.losses}{kinds})"
     brokers = f"in-flight={assume.in_flight}, client-links={assume.client_links}, radio={radio}"
@@ -55,5 +57,7 @@ def network_text(config: ScenarioConfig) -> str:
         return brokers
     budgets = {"lost": overlay.lost, "late": overlay.late}
     faults = "".join(f", {name}={count}" for name, count in budgets.items() if count)
+    # `misses` is the number of missed rounds that a broker tolerates. The words after the numbers
+    # name fixed assumptions of the heartbeat model.
     heartbeats = f"heartbeats: misses={overlay.misses}{faults}, flood, timeout"
     return heartbeats if config.protocol == OVERLAY else f"{heartbeats}, exchange; {brokers}"

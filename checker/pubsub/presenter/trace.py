@@ -149,6 +149,7 @@ def _change_text(step: TraceStep, change: SlotChange) -> str | None:
     """Describe one change of a step, or return None if it is bookkeeping or said elsewhere."""
     slot = change.slot
     description = change.description
+    # Such a slot holds copies of delivered messages that their sender may yet think lost.
     if slot.startswith("in doubt "):
         return None
     # A channel's slot is named "sender→receiver". Its changes are "+ message" and "− message".
@@ -159,6 +160,7 @@ def _change_text(step: TraceStep, change: SlotChange) -> str | None:
     message = description[2:]  # after "+ " or "− "
     if description.startswith("+ "):
         sender, receiver = slot.removeprefix("returned ").split("→")
+        # Such a slot holds the messages that a failed link will hand back to their sender.
         if slot.startswith("returned "):
             return f"{sender} will learn that it was not delivered to {receiver}: {message}"
         return f"{sender} sends {message} to {receiver}"
@@ -223,6 +225,7 @@ def headline(step: TraceStep) -> str:
         case "unsubscribe":
             return f"{actor} unsubscribes from {arguments['filter']}"
         case "attach":
+            # A detached subscriber's `broker` is the one that it was last attached to.
             was_there = any(
                 isinstance(value, Subscriber)
                 and (value.me, value.broker) == (actor, arguments["to"])
@@ -268,6 +271,7 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
         # Slot 0 is the overlay. Its `air` holds the heartbeats in flight on each channel.
         overlay = step.after[0]
         arguments = dict(step.step.arguments)
+        # The scenario has no heartbeats.
         if not isinstance(overlay, HeartbeatOverlay):
             return
         if step.step.action in ("hear", "miss", "delay"):
@@ -321,6 +325,7 @@ def collection_field(value: object, name: str, presenter: Presenter) -> dict[str
     represents a set or a map; otherwise return None.
     """
     item = getattr(value, name)
+    # A link is a plain pair, which must be written as an ITF tuple.
     if isinstance(value, Overlay) and name == "links":
         return {"#set": [{"#tup": list(pair)} for pair in item]}
     if any((kind, name) in SET_FIELDS for kind in type(value).__mro__):

@@ -98,11 +98,12 @@ class ScriptedCall(Effects):
         self.observes_send_order = definition.observes_send_order
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
+        # Turns each iteration over a set into calls of `pick_order`.
         self.set_orders = SetOrders(self, self.pick_order, definition.guards.paused)
 
     def pack(self, message: Any) -> Any:
         """Return an immutable copy of a message or action. The guards do not watch the copying."""
-        if is_atomic(message):
+        if is_atomic(message):  # scalars and tuples of them are immutable already
             return message
         noun = "action" if self.event == "actions" else "message"
         try:
@@ -113,6 +114,7 @@ class ScriptedCall(Effects):
     def pick(self, count: int) -> int:
         """Return the script's option for the next choice, or 0 beyond the script's end."""
         position = len(self.widths)
+        # A single option is no choice, so it takes no position in the script.
         if count == 1:
             return 0
         if position == MAX_CHOICES:
@@ -143,7 +145,7 @@ class ScriptedCall(Effects):
         """
         definition = self.definition
         try:
-            is_new = call.event in CONSTRUCTION
+            is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
             packed = (definition.arguments,) if is_new else call.arguments
             arguments = [*map(definition.packer.for_handler, packed)]
 
@@ -158,8 +160,9 @@ class ScriptedCall(Effects):
             with definition.stubs:
                 result = definition.guards.run(invoke, self.refuse) if is_guarded else invoke()
             if is_new:
+                # `result` has the initial values that a restart replaced by durable ones.
                 self.require_unshared(result)
-        except MemoryError:
+        except MemoryError:  # a limit of the checker, not a bug in the handler
             raise
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
@@ -183,6 +186,7 @@ class ScriptedCall(Effects):
 
     def alternatives(self) -> Iterator[Script]:
         """Yield the scripts that first differ from this run at a choice beyond its own script."""
+        # Beyond its script this run took option 0, so the options from 1 on are untried.
         taken = (*self.script, *(0,) * len(self.widths))
         for position in range(len(self.script), len(self.widths)):
             for option in range(1, self.widths[position]):
@@ -201,6 +205,7 @@ def refers_to(node: Node, target: object) -> bool:
     for value in queue:  # the queue grows during the loop
         if id(value) not in visited and not isinstance(value, type | ModuleType | FrameType):
             visited.add(id(value))
+            # A function's referents include its globals, so follow only what it has captured.
             is_function = isinstance(value, FunctionType)
             queue += (
                 (value.__closure__, value.__defaults__) if is_function else get_referents(value)
@@ -230,6 +235,8 @@ def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
                 " among fewer options, and iterate over sorted(...)"
             )
+    # Deferring after some `choose` results is fine, since the others still let the event happen. An
+    # order of a set in which every choice defers could block it.
     if len({run.defers for run in runs}) > 1 and may_block(runs):
         raise order_error(call, "which decides whether it returns LATER")
     return results
@@ -249,7 +256,7 @@ def may_block(runs: Sequence[ChoicePath], position: int = 0) -> bool:
     The runs form a tree of choices, and agree before `position`. At a choice of set order, one
     blocking branch suffices; at a `choose`, all must block.
     """
-    if len(runs) == 1:
+    if len(runs) == 1:  # a leaf of the tree
         return runs[0].defers
     branches: dict[int, list[ChoicePath]] = {}
     for run in runs:

@@ -66,6 +66,7 @@ class LiveCall(Effects):
     def __init__(self, live: LiveNode, chooser: Chooser) -> None:
         super().__init__(live.definition.name, live.timers)
         self.node = live.node  # passed to stubs
+        # Makes an immutable copy of each message that the handler sends.
         self.packer = live.definition.packer
         self.chooser = chooser
         self.script: list[int] = []
@@ -102,7 +103,11 @@ class LiveNode:
         self.handle(HandlerCall(definition.name, "__init__"))
 
     def handle(self, call: HandlerCall, chooser: Chooser = first_option) -> LiveCall | None:
-        """Return a handler's effects, or None for LATER; the caller must then `rewind`."""
+        """Return a handler's effects, or None for LATER; the caller must then `rewind`.
+
+        `chooser` picks an option at each nondeterministic choice. A handled call is added to
+        `history`, unless that has grown too long and been dropped.
+        """
         effects = LiveCall(self, chooser)
         if not self.invoke(effects, call):
             return None
@@ -126,6 +131,7 @@ class LiveNode:
         Returns a query's items, or else whether the event was handled rather than deferred.
         """
         packer = self.definition.packer
+        # The packer caches every distinct message, which would grow forever in a long run.
         if len(packer.by_form) > MAX_CACHED_MESSAGES:
             packer.by_form.clear()
         try:
@@ -133,6 +139,7 @@ class LiveNode:
                 if call.event in QUERIES:
                     return run_query(effects, self.node, call.event)
                 if call.event in CONSTRUCTION:
+                    # `sets={}` gives ordinary sets: only the checker explores iteration orders.
                     args, keywords = packer.for_handler(self.definition.arguments, sets={})
                     initialize(effects, self.node, args, dict(keywords))
                     return True
@@ -159,6 +166,7 @@ class LiveNode:
         """Go back to a point. Raises ModelError, naming the call `undone`, if that fails."""
         self.node, savepoint, form, self.timers, self.history = rewind_point
         savepoint.roll_back()
+        # `form` is a frozen copy of the attributes at that point, so a match means success.
         if self.form() == form:
             return
         # Some change could not be undone in place, so build a new object from the recorded inputs.
@@ -176,6 +184,8 @@ class LiveNode:
         inputs = [history]
         while inputs[-1].earlier is not None:
             inputs.append(inputs[-1].earlier)
+        # `history` links from the latest input backwards. Each `script` has the option indices that
+        # its call chose, and the new node must choose the same.
         choices = (index for entry in reversed(inputs) for index in entry.script)
         self.node = allocate(self.definition.kind)
         for entry in reversed(inputs):

@@ -46,6 +46,7 @@ class Findings:
     """
 
     def __init__(self, guards: Guards) -> None:
+        # The globals of the code that the nodes can reach, whose packages a process must have.
         namespaces = [namespace for _, namespace in guards.shared.scan.code.values()]
         self.packages = {top_level(str(namespace.get("__name__"))) for namespace in namespaces}
         self.warnings: dict[str, str] = {}  # by their ending
@@ -55,6 +56,7 @@ class Findings:
         for text in warnings:
             is_about_missing_source = text.startswith(NO_SOURCE.partition("{")[0])
             if not is_about_missing_source:
+                # Warnings of one kind end in the same advice, so the ending serves as the key.
                 kind = text[-ADVICE_LENGTH:]
                 known = self.warnings.get(kind, "")
                 self.warnings[kind] = max(known, text, key=len)
@@ -80,9 +82,12 @@ class ClassNodes:
         for kind in kinds:
             if problem := next(node_class_errors(kind), None):
                 raise ModelError(problem)
+        # Objects that frozen copies of nodes refer to instead of copying them.
         self.references = References([[*map(dict, network.initial_nodes())], network])
+        # Detects handlers that change shared state, or use clocks, randomness or I/O.
         self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
-        self.packer = Packer(self.references)
+        self.packer = Packer(self.references)  # makes immutable copies of messages
+        # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
         self.table = LocalStateTable(
             may_restart=may_restart(network),
@@ -90,7 +95,7 @@ class ClassNodes:
             should_repeat=repeat_policy(network),
         )
         self.observes_send_order = observes_send_order(network)
-        self.findings = Findings(self.guards)
+        self.findings = Findings(self.guards)  # warnings shared with other processes
 
     @cached_property
     def initial_states(self) -> list[dict[str, LocalState]]:
@@ -135,7 +140,9 @@ class Lowering:
         self, nodes: ClassNodes, branch_limits: Container[str], excluded: Collection[str]
     ) -> None:
         self.nodes = nodes
+        # Gives node states that differ only in dict order the same snapshot.
         self.merger = Merger(nodes.table, branch_limits, excluded)
+        # Properties reuse one copy of each node state, unless a build saw one change its copy.
         shares_copies = nodes.table.may_merge and FRESH_COPIES not in branch_limits
         self.views = Views(nodes.packer, shares_copies)
         self.inspected: tuple[int, bool] | None = None  # the progress at the last analysis
@@ -153,6 +160,8 @@ class Lowering:
 
     def verify(self) -> None:
         """Run the checks that must precede a verdict. Raises ModelError, RebuildModel."""
+        # States merged despite their dict order must behave alike, properties must have left their
+        # arguments unchanged, and handlers must have left shared state unchanged.
         self.merger.discharge()
         self.views.verify()
         self.nodes.guards.verify()
@@ -200,6 +209,7 @@ class Lowering:
 
     def cost_notes(self) -> Iterator[str]:
         """Yield a hint for each node whose local states are mostly reorderings of one another."""
+        # Both counts are by node. A snapshot covers the states that differ only in dict order.
         snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
         for name, states in Counter(s.name for s in self.merger.by_state.values()).items():
             if states > max(MANY_STATES, MANY_VARIANTS * snapshots[name]):
@@ -240,6 +250,7 @@ def node_inputs(network: Network) -> Iterator[object]:
     for node in (node for nodes in network.initial_nodes() for node in nodes.values()):
         yield (node.kind, node.args, node.kwargs) if isinstance(node, Blueprint) else node
     for move in network.all_moves():
+        # A `Tell` contributes its message, and a function move itself. Other moves hold no code.
         if isinstance(move, Tell) or not isinstance(move, Move):
             yield getattr(move, "message", move)
 

@@ -38,7 +38,7 @@ class MergedSnapshot(Snapshot):
 
     def __init__(self, merger: Merger, digest: str, state: LocalState) -> None:
         self.merger = merger
-        self.digest = digest
+        self.digest = digest  # identifies the snapshot within a global state
         self.variants = [state]
         self.name = state.definition.name
         self.kind = state.definition.kind
@@ -67,6 +67,7 @@ class MergedSnapshot(Snapshot):
         if self.has_failed:
             return [(self, ())]
         results = self.merger.react(self, call)
+        # Only the events in MAY_BRANCH may be nondeterministic.
         if len(results) > 1 and call.event not in MAY_BRANCH:
             raise order_error(call, "but must have a single result")
         outcomes: list[Outcome] = []
@@ -90,6 +91,7 @@ class MergedSnapshot(Snapshot):
     def query(self, event: str) -> list[Any]:
         """Return the items that "timers" or "actions" lists. Raises HandlerError."""
         items = self.merger.react(self, HandlerCall(self.name, event))
+        # A query that raised has its failure as the only item.
         if items and isinstance(items[0], NodeFailure):
             raise HandlerError(items[0].call, items[0].error)
         return items
@@ -142,6 +144,8 @@ class Merger:
                 snapshot = self.by_digest[digest] = MergedSnapshot(self, digest, state)
             else:
                 snapshot.variants.append(state)
+                # Queue, for the new variant, each property evaluation (`watchers`) and handler call
+                # (`reactions`) that the snapshot has already answered.
                 self.obligations += snapshot.watchers.values()
                 self.obligations += [
                     partial(self.compare, state, *known) for known in snapshot.reactions.values()
@@ -152,6 +156,8 @@ class Merger:
     def react(self, snapshot: MergedSnapshot, call: HandlerCall) -> list[Any]:
         """Return the results of a call, on which all variants agree. May request a rebuild."""
         key = call_key(call)
+        # The first variant supplies the results. The others are queued for comparison with it, and
+        # `discharge` runs that queue.
         if key not in snapshot.reactions:
             known = snapshot.reactions[key] = call, self.results(snapshot.variants[0], call)
             self.obligations += [
@@ -186,6 +192,7 @@ class Merger:
             for result in results
             if not isinstance(result, NodeFailure)
         ]
+        # If merging would make a real step look like no change, rebuild with dict order kept.
         if any(self.hides_step(state, call, r) for r in results if isinstance(r, Transition)):
             keep_order(state.definition.kind)
         if len(outcomes) > 1:
@@ -199,10 +206,12 @@ class Merger:
         nothing. That matters for a timeout, and for a handler that sends to its own node or whose
         sends other handlers may observe.
         """
+        # Nothing is hidden if the state is unchanged, or if its snapshot changes too.
         if result.state is state or self.by_state[result.state] is not self.by_state[state]:
             return False
         if call.event == "timeout" or state.definition.observes_send_order:
             return True
+        # A message is a plain tuple (receiver, message), and `call.name` is the node itself.
         return any(type(send) is tuple and send[0] == call.name for send in result.sends)
 
     def compare(self, state: LocalState, call: HandlerCall, expected: dict[str, Any]) -> None:
@@ -220,4 +229,5 @@ def keep_order(kind: type) -> NoReturn:
     States are merged if they differ only in dict order. The exception makes the checker record the
     key among its branch limits, rebuild the model and search again.
     """
+    # The key acts as a flag: only its presence matters, not the limit of 1.
     raise BranchLimitExceeded(1, KEEPS_ORDER + kind.__name__)

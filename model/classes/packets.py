@@ -53,6 +53,8 @@ class Packer:
                 raise ModelError(
                     f"{noun} is a node, a node's method or a generator, or holds one: send data"
                 )
+            # The form is a hashable encoding of the message. Decode it once, so that the stored
+            # value shares no mutable part with the sender's object.
             if frozen.form not in self.by_form:
                 copy = thaw(frozen.form, self.references)
                 is_value = is_immutable(copy, self.references.constants)
@@ -72,6 +74,7 @@ class Packer:
         if is_atomic(message):
             return message
         try:
+            # Decoding ("thawing") creates the copy, so a plain value must first be encoded too.
             is_packet = isinstance(message, FrozenPacket)
             frozen = message if is_packet else freeze(message, self.references)
             return thaw(frozen.form, self.references, sets)
@@ -98,6 +101,7 @@ def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     if isinstance(value, tuple | frozenset):
         # A subclass with a __dict__ can change.
         return not kind.__dictoffset__ and all(is_immutable(part, constants) for part in value)
+    # Otherwise only a frozen dataclass that compares by value qualifies.
     params = vars(kind).get("__dataclass_params__")
     is_record = params is not None and params.frozen and params.eq
     return is_record and is_immutable(tuple(attributes(value).values()), constants)

@@ -41,9 +41,11 @@ def live_layout(network: Network) -> LiveLayout:
         }
         for nodes in network.initial_nodes()
     ]
+    # Messages that moves inject must be immutable, like those that nodes send.
     moves = pack_moves(network.moves, views)
     may = pack_moves(network.may, views)
     lowered = replace(network, nodes=initial, moves=moves, may=may)
+    # A running system cannot be rebuilt, so it always has slots for `Open` and `Close` requests.
     return LiveLayout(lowered, has_dialling=True, objects=views)
 
 
@@ -99,6 +101,7 @@ class RunningState(UnbuiltNode):
         self.live = live
         self.definition = live.definition
         self.kind = live.definition.kind
+        # What is needed to put the shared object back into this state.
         self.rewind_point = live.rewind_point()
         self.digest = digest((self.rewind_point.form, repr(sorted(live.timers.items()))))
         live.state = self
@@ -106,6 +109,7 @@ class RunningState(UnbuiltNode):
     def restore(self) -> Any:
         """Return the one live object, in this state."""
         live = self.live
+        # A later call may have changed the object. `last_call` is named if it cannot be undone.
         if live.state is not self:
             live.rewind(self.rewind_point, live.last_call)
             live.state = self

@@ -43,6 +43,7 @@ class Savepoint:
 
     def save(self, value: Any) -> Iterator[Any]:
         """Record how to restore one object, and yield the objects that it holds."""
+        # A function holds state in its closure's cells, and a bound method in its object.
         if isinstance(value, FunctionType):
             yield from value.__closure__ or ()
         elif isinstance(value, MethodType):
@@ -53,7 +54,7 @@ class Savepoint:
                 yield value.cell_contents
         else:
             yield from self.save_content(value)
-            if type(value).__dictoffset__:
+            if type(value).__dictoffset__:  # it has a __dict__, saved like any other dict
                 yield vars(value)
             stored = attributes(value)
             if hasattr(type(value), "__slots__"):
@@ -65,8 +66,9 @@ class Savepoint:
         if isinstance(value, CONTAINERS):
             items = content_of(value)
             self.undo.append(partial(refill, value, items))
+            # The content of a bytearray is bytes, which hold no objects.
             yield from () if isinstance(items, bytes) else items
-        elif isinstance(value, tuple | frozenset):
+        elif isinstance(value, tuple | frozenset):  # immutable, but its items may change
             yield from value
         elif isinstance(value, array):
             self.undo.append(partial(value.__setitem__, slice(None), value[:]))

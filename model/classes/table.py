@@ -62,11 +62,12 @@ class LocalState:
         derivation: Derivation | None,
     ) -> None:
         self.definition = definition
-        self.timers = timers
+        self.timers = timers  # the running timers, as (name, seconds) pairs
         self.derivation = derivation
         self.form = frozen.form
         self.context = context  # what else tells states apart; see `LocalStateTable.intern`
         self.has_order = frozen.has_order
+        # The form omits the attributes that the class lists in `ignore`, so it is not enough.
         self.is_thawable = frozen.is_thawable and not definition.kind.ignore
         self.has_sets = frozen.has_sets
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
@@ -82,6 +83,8 @@ class LocalState:
         With `chooses_set_order`, the sets of a thawed node let the checker choose their iteration
         order.
         """
+        # To thaw is to rebuild a node from its frozen form. Walk back to the nearest state that
+        # allows it, collecting the calls to repeat from there.
         history: list[Derivation] = []
         state: LocalState | None = self
         while state is not None:
@@ -116,6 +119,7 @@ class LocalState:
             old, new = before.get(path, "(unset)"), after.get(path, "(unset)")
             if old != new:
                 return f"{self.definition.name}.{path} {old} → {new}"
+        # The forms differ, but in nothing that the attributes' texts show.
         return "the order, sharing or internal state of its objects"
 
 
@@ -152,7 +156,10 @@ class LocalStateTable:
         effects, result = self.run_twice(definition, state=None, call=call, script=())
         if isinstance(result, NodeFailure):
             raise result.error
+        # None would mean that it deferred, which a constructor cannot.
         assert result is not None
+        # Only the first result is explored. If another order gives a different one, note the class
+        # for a warning.
         for script in effects.alternatives():  # a constructor's only choices are set orders
             _, other = self.run(definition, Derivation(None, call, script), is_guarded=False)
             if result_key(other) != result_key(result):
@@ -167,6 +174,7 @@ class LocalStateTable:
             if call.event in QUERIES:
                 state.reactions[key] = self.query(state, call)
             else:
+                # One result per sequence of choices. It is None where the handler deferred.
                 results = all_choices(
                     call, lambda script: self.run_twice(state.definition, state, call, script)
                 )
@@ -180,6 +188,7 @@ class LocalStateTable:
         that any order lists.
         """
         definition = state.definition
+        # Without the method, the timers are those that handlers have set, and there is no action.
         if not callable(getattr(definition.kind, call.event, None)):
             return state.timers if call.event == "timers" else ()
         node = state.restore(chooses_set_order=True)
@@ -246,6 +255,7 @@ class LocalStateTable:
         except NodeFailure as failure:
             return effects, failure
         sends = tuple(effects.sends)
+        # Nothing sees the order of sends to different nodes, so make it canonical.
         if len(sends) > 1 and not definition.observes_send_order:
             sends = FIFO.normalize(sends, across_receivers=True)
         timers = tuple(sorted(effects.timers.items()))
@@ -266,6 +276,7 @@ class LocalStateTable:
         frozen = freeze_node(definition, node, derivation and derivation.call)
         # A restart runs __init__ again, so its arguments then affect the node's future.
         origin = canonical(definition.arguments) if self.may_restart else ""
+        # Beside the attributes (`form`), these are what tells two states apart.
         context = repr((definition.name, timers, origin))
         key = frozen.form, context
         state = self.states.get(key)
@@ -303,6 +314,7 @@ def node_paths(
 ) -> dict[str, str]:
     """Return a node's texts by path, without its name but with its (timer, seconds) pairs."""
     texts = paths(form, definition.references)
+    # The caller already labels the node, so a `name` attribute that repeats it adds nothing.
     if texts.get("name") == repr(definition.name):
         del texts["name"]
     return texts | {f"timer {name}": "running" for name, _ in timers}

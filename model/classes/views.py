@@ -51,6 +51,7 @@ class Views(ObjectLayer):
         self.keys: dict[Any, int] = {}  # a short key for each projection, by its frozen form
         # No property sees these copies, so they need no verification.
         self.private_copy = lru_cache(MAX_RESTORED)(LocalState.restore)
+        # By (state, attribute names), a key for the state restricted to those attributes.
         self.projection = cache(self.project)
 
     def pack(self, message: Any) -> Any:
@@ -58,7 +59,7 @@ class Views(ObjectLayer):
 
     def view(self, node: Any) -> Any:
         """Return the object that `net.nodes` shows for a node. May request a rebuild."""
-        if not isinstance(node, MergedSnapshot):
+        if not isinstance(node, MergedSnapshot):  # an immutable node needs no copy
             return node
         if node.is_merged:  # the caller may read anything, including the order
             keep_order(node.kind)
@@ -86,10 +87,13 @@ class Views(ObjectLayer):
 
     def project(self, state: LocalState, fields: Fields) -> Projection:
         """Restrict a state to some attributes. States that agree in them get the same key."""
+        # With unknown fields (None), or attributes that the class leaves out of its frozen form
+        # (`ignore`), the whole state is the key.
         if fields is None or state.definition.kind.ignore:
             return Projection(state, state.has_order)
         stored = attributes(self.private_copy(state))
         parts = tuple((name, stored[name]) for name in fields if name in stored)
+        # Simple values have no dict order, and can be encoded without freezing them.
         if all(type(value) in PLAIN for _, value in parts):
             return Projection((state.definition.kind, *map(encode_tuple, parts)), has_order=False)
         frozen = freeze_node(state.definition, parts)
@@ -107,6 +111,8 @@ class Views(ObjectLayer):
         except Exception:
             self.verify()  # an earlier call may have damaged a copy
             raise
+        # `lent` has the states whose shared copies this call received. Check those that this
+        # property has not been seen to leave unchanged.
         if not self.lent <= prop.verified:
             self.require_unchanged(self.lent - prop.verified)
             prop.verified |= self.lent
@@ -118,6 +124,7 @@ class Views(ObjectLayer):
     def require_unchanged(self, states: Iterable[LocalState]) -> None:
         """Request a model that makes fresh copies, if a property has changed a shared one."""
         if any(state.describe_change(self.copies[state]) for state in states):
+            # The key acts as a flag for the rebuild; the limit of 1 is not used.
             raise BranchLimitExceeded(1, FRESH_COPIES)
 
 
@@ -144,6 +151,7 @@ class ObjectProperty:
         If they disagree, this requests a rebuild that keeps dict order. Otherwise the snapshots
         repeat the evaluation whenever they gain a variant.
         """
+        # `net` exposes the whole state, so the arguments' projections cannot key a cache.
         if "net" in arguments:
             return self.with_network(arguments)
         options: list[dict[Hashable, Any]] = []  # for each argument, its variants by projection
@@ -165,7 +173,7 @@ class ObjectProperty:
             if len(node.variants) > 1 and len({result is True for result in results}) > 1:
                 keep_order(node.kind)
             node.watchers[self, *map(id, arguments.values())] = partial(self, arguments)
-        return results[0]
+        return results[0]  # all variants agree on whether the property holds
 
     def evaluate(
         self, names: dict[str, Any], options: list[dict[Hashable, Any]], keys: tuple[Hashable, ...]

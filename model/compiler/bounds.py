@@ -37,6 +37,7 @@ class StateConstraints:
 
     def describe(self) -> str:
         """Name the constraints that pruned a state; all of them if another process did that."""
+        # A constraint that pruned without naming a place has recorded "", which `any` skips.
         used = {name: places for name, places in self.exceeded.items() if places} or self.exceeded
         return " and ".join(
             f"{name} (exceeded on {', '.join(sorted(places))})" if any(places) else name

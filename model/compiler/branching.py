@@ -86,6 +86,7 @@ class NodeAction(BranchingAction):
         wrap = self.layout.wrap_node
         slots = {}
         for k, slot in enumerate(reads):
+            # `act` takes slots by name, and nodes as the objects on which handlers are called.
             slots[names[slot]] = wrap(names[slot], values[k])
         return tuple(self.act(slots, message)) or (Disabled(NO_DEFERRAL),)
 
@@ -94,9 +95,13 @@ class NodeAction(BranchingAction):
         return self.outcomes(ExactTuple((tuple(context), context.head, *context.values())))
 
     def fairness_keys(self, context: StepContext) -> list[Hashable]:
-        """Return the `fairness_key` of each outcome."""
+        """Return the `fairness_key` of each outcome.
+
+        Outcomes with different keys have separate fairness obligations. A disabled one has None.
+        """
         reads = tuple(context)
         values = [*context.values()]
+        # Memoize by input: the slots read, the message being delivered (`head`) and the values.
         key = input_key(reads, self.footprint.emptiness_only, context.head, values)
         if (keys := self.known_fairness_keys.get(key)) is None:
             keys = [
@@ -124,6 +129,7 @@ class NodeAction(BranchingAction):
         if choice >= len(outcomes):
             return Disabled(f"the action has at least {choice + 1} alternative outcomes")
         if outcome.error is not None:
+            # The exception is cached, so drop the traceback that an earlier raise left on it.
             raise outcome.error.with_traceback(None)
         for slot in context:
             context[slot] = layout.unwrap_node(outcome.values[layout.names[slot]])

@@ -33,6 +33,8 @@ class BudgetCost:
 
     def __call__(self, budget: NetworkBudget) -> NetworkBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
+        # A Disabled states the condition that is required. It is permanent if it can never hold
+        # again. `budget.moves` lists the moves that have yet to happen.
         if isinstance(self.resource, str):
             remaining = getattr(budget, self.resource)
             if not remaining:

@@ -29,6 +29,7 @@ def make_request(sends: Sequence[Open | Close]) -> Request:
     for send in sends:
         if isinstance(send, Open):
             opens.append(send.other)
+        # A close after an open goes into the third group, unless the peer is then opened again.
         elif send.other not in opens or isinstance(last[send.other], Open):
             closes.append(send.other)
     afterwards = tuple(peer for peer in opens if isinstance(last[peer], Close))
@@ -85,10 +86,12 @@ def serve(
     dials = [peer for peer in opens if peer not in links and peer != node]
     deferred = [peer for peer in afterwards if peer in (*redials, *dials)]
     closes += tuple(peer for peer in afterwards if peer not in deferred)
+    # `falls` are the links to close. Dialling an unreachable peer fails.
     change = Change(
         falls=[(node, peer) for peer in closes],
         opens=[(node, peer) for peer in dials if peer not in down],
         failed_opens=[(node, peer) for peer in dials if peer in down],
     )
+    # What must wait replaces the request at the head, and keeps its deadlines in timed mode.
     rest = make_request([*map(Open, redials), *map(Close, deferred)])
     return change, (with_payload(queue[0], rest), *queue[1:]) if any(rest) else queue[1:]

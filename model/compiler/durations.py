@@ -19,6 +19,7 @@ def parse_duration(value: Any, name: str, is_maximum: bool = False) -> tuple[int
     """
     pair = value if isinstance(value, tuple | list) else (0 if is_maximum else value, value)
     if all(isinstance(part, Number) and not isinstance(part, bool) for part in pair):
+        # Infinity, NaN, a complex number or a wrong length ends in the error below.
         with suppress(TypeError, ValueError, OverflowError):
             low, high = (round(part * MICROSECONDS) for part in pair)
             if pair[0] >= 0 and low <= high and high > 0:

@@ -87,6 +87,7 @@ class StepExecution:
         for fault in self.layout.faults:
             fault.finish(self)
         appended = self.appended
+        # Omit the slots to which nothing is appended.
         if not all(appended.values()):
             appended = {name: items for name, items in appended.items() if items}
         return Outcome(self.values, appended, fairness_key, self.events, self.error, is_urgent)
@@ -193,7 +194,7 @@ class StepExecution:
         if Close(node) in dials:
             raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
         if not self.layout.policy.has_dialling:
-            raise DiallingDetected
+            raise DiallingDetected  # the checker rebuilds the model with request queues
         # The "wish" slot is the node's queue of link requests.
         self.append(("wish", node, ""), make_request(dials))
 
@@ -204,6 +205,7 @@ class StepExecution:
             return
         if not self.layout.can_receive(to):
             raise ModelError(f"{node} sends {message!r} to {to}, which has no method `receive`")
+        # Monitors see every send. Appending (handler, *arguments) to a node calls that handler.
         for monitor in self.layout.monitors:
             self.append(monitor, ("sent", node, to, message))
         # A synchronous link delivers within this step, unless it has failed and the sender has not
@@ -231,8 +233,9 @@ class StepExecution:
         (sender, to, message), *self.sync_queue = self.sync_queue
         if self.values[to].up:
             self.notify_arrival(sender, to, message)
+            # This call goes on to deliver the rest of the queue.
             yield from self.call_branching(to, "receive", sender, message)
-        else:
+        else:  # a crashed receiver drops the message
             yield from self.deliver_synchronous()
 
     # ---- links -----------------------------------------------------------------------------------
@@ -293,6 +296,7 @@ class StepExecution:
         arrive.
         """
         # An end is a pair (node, peer), which also names the channel from the node to the peer.
+        # Nodes that the step does not hold, such as those in other processes, are skipped.
         ends = [(node, other) for node, other in ends if node in self.values]
         linked = [(node, other) for node, other in ends if self.values[node].linked(other)]
         for node, other in linked:
@@ -342,6 +346,9 @@ class StepExecution:
         Links go down first; an end that detects this later gets its "fallen" flag. Then nodes are
         reset and started, new links open, and messages are injected.
         """
+        # In a `Change`, `falls` are links that their first node closes, `cuts` links that fail,
+        # `parts` links that close gracefully, and `forgets` nodes that lose their state. The flag
+        # ("fallen", u, v) is set while u has not noticed that its link to v is down.
         closed = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
         # Both lists hold ends (node, peer): those that notice in this step, and in a later one.
         now, later = self.layout.split_by_detection(closed, change.cuts)
@@ -349,6 +356,7 @@ class StepExecution:
         already_down = [end for end in later if self.values.get(("fallen", *end[::-1]))]
         self.values |= {("fallen", *end): end not in already_down for end in later}
         self.values |= {("fallen", *end): False for end in now}
+        # Let the layout update the ghost state of each node whose link has just failed unnoticed.
         for end in later:
             self.append(
                 end[0], *(self.layout.half_open_notes(*end) if end not in already_down else ())

@@ -85,6 +85,7 @@ class NodeLayout(ABC):
         self.policy = policy
         self.monitors = monitors
         self.slot = {name: slot for slot, name in enumerate(names)}
+        # These three lists hold pairs (u, v): for the channels, "back" queues and "fallen" flags.
         self.channels = [(n[0], n[1]) for n in names if isinstance(n, tuple) and len(n) == 2]
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
         self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, "fallen")]
@@ -160,6 +161,7 @@ class NodeLayout(ABC):
                     f"{name}.{event} sends {list(sends)}; this handler may only update its node"
                 )
             resets += [(name, "reset_timer", (send.name,)) for send in sends]
+        # The calls may have started, stopped or reset timers, whose clocks the faults maintain.
         for fault in self.faults:
             state = fault.with_timers(name, before, state, resets)
         return self.unwrap_node(state)  # type: ignore[no-any-return]

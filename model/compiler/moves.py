@@ -78,6 +78,8 @@ def unmet_precondition(move: Move, execution: StepExecution) -> Disabled | None:
                 return Disabled(f"{node} is linked to {leaves}")
             if joins in nodes[node].links:
                 return Disabled(f"{node} is not linked to {joins}")
+            # A walk swaps one link for another. It waits until the ends of both have noticed any
+            # earlier failure.
             return execution.pending_detection(change_of(move))
     return None
 
@@ -87,6 +89,8 @@ def move_label(move: Any) -> tuple[str, Arguments]:
     if isinstance(move, Partition):
         groups = ("a", ",".join(move.a)), ("b", ",".join(move.b))
         return "partition", (*groups, ("one_way", str(bool(move.one_way))))
+    # A function move is named after the function. The suffix keeps it from being mistaken for a
+    # built-in step of the same name.
     if not isinstance(move, Tell | Walk | Crash | Restart | Heal):
         name = getattr(move, "__name__", "happens")
         return (name + MOVE_SUFFIX if name in RESERVED_ACTIONS else name), ()
@@ -110,6 +114,7 @@ def action_steps(factory: StepFactory, node: str) -> Iterator[Step]:
             try:
                 branches = [*layout.begin_step(slots).call_branching(node, "act", action)]
             except HandlerError as error:  # the other actions are still possible
+                # An outcome that changes and appends nothing, and whose step raises the error.
                 yield Outcome(slots, {}, action, error=error)
             else:
                 yield from (after.outcome(action) for after in branches)

@@ -83,6 +83,7 @@ class NetworkCompiler(NetworkLayout):
         self.objects = objects
         super().__init__(net, has_dialling, RESETS in branch_limits)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
+        # The effects of each action, by its input. They survive a rebuild that only adds steps.
         self.effect_cache: EffectCache = {}
         self.factory = StepFactory(
             self,
@@ -121,8 +122,10 @@ class NetworkCompiler(NetworkLayout):
         net = self.net
         for channel in self.channels:
             yield from self.factory.deliver(channel)
+        # Undelivered messages go back to their sender's `returned` handler.
         for channel in self.return_channels:
             yield from self.factory.return_message(channel)
+        # u notices that its link to v has failed.
         for u, v in self.half_open_ends:
             yield from self.factory.detect_disconnect((u, v), (("node", u), ("of", v)))
         for name in self.nodes:
@@ -136,6 +139,7 @@ class NetworkCompiler(NetworkLayout):
         for channel in self.channels:
             if net.losses:
                 yield from self.factory.lose(channel, self.budget_cost("losses"))
+            # If delivered messages stay on their channel, plain delivery already repeats them.
             if net.duplicates and not self.keeps_delivered:
                 yield from self.factory.deliver(
                     channel, duplicate=True, cost=self.budget_cost("duplicates")
@@ -184,6 +188,7 @@ class NetworkCompiler(NetworkLayout):
             # Part 1 of a request lists the peers to open.
             down = [peer for peer in parts_of(queue[0])[1] if not execution.can_reach(node, peer)]
             change, execution.values[requests] = serve(node, queue, slots[node].links, down)
+            # In timed mode, an overdue request stops time, unless its peer is unreachable.
             is_urgent = is_overdue(queue[0]) and not change.failed_opens
             if disabled := execution.pending_detection(change):
                 yield disabled
@@ -196,6 +201,7 @@ class NetworkCompiler(NetworkLayout):
         def dynamic_footprint(queue: Queue) -> Footprint | Disabled:
             if not queue:
                 return idle
+            # Assume that each link that the first request names may both close and open.
             links = [(node, peer) for peers in parts_of(queue[0]) for peer in peers]
             reads, appends = self.change_accesses(Change(falls=links, opens=links))
             return self.factory.footprint(([requests, *reads], appends))
@@ -279,6 +285,7 @@ class NetworkCompiler(NetworkLayout):
         Requests a model rebuild if it resets a node whose initial state is not yet tracked.
         """
         change = super().evaluate_move(move, argument)
+        # The nodes that it resets.
         for name in change.forgets if isinstance(change, Change) else ():
             if name not in self.origin_nodes and self.depends_on_origin(name):
                 raise BranchLimitExceeded(1, RESETS)
@@ -307,6 +314,7 @@ class NetworkCompiler(NetworkLayout):
 
     def only_adds_steps(self, key: str) -> bool:
         """Return whether raising this branch limit leaves all states and effects as they are."""
+        # These limits count steps: per unordered channel, or per action. Others change the model.
         return key == DISTINCT_MESSAGES or any(key == action for action, _ in self.factory.labels)
 
     def with_more_steps(self, model: Model, branch_limits: BranchLimits) -> Model:
@@ -362,6 +370,7 @@ class NetworkCompiler(NetworkLayout):
             for outcome in map(StepExecution.outcome, branches):
                 if outcome.error is not None:
                     raise outcome.error
+                # No engine is involved yet, so apply the appends, such as sent messages, here.
                 yield tuple(
                     spec.append(outcome.values[name], tuple(outcome.appended[name]))
                     if name in outcome.appended
@@ -373,6 +382,7 @@ class NetworkCompiler(NetworkLayout):
         """Return whether a slot has no pending work. This only guides the reduction."""
         if isinstance(value, NodeState):
             try:
+                # A node's pending work is its timers. A crashed node is judged as if it were up.
                 return not self.timers(value if value.up else replace(value, up=True))
             except HandlerError:
                 return False  # the node's timeout step reports it

@@ -89,7 +89,7 @@ class NetworkLayout(NodeLayout):
         # For each one-time move, `predecessors` has the index of the move that it must follow.
         self.moves, self.predecessors = flatten_moves(net.moves)
         self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
-        self.may = list(net.may)
+        self.may = list(net.may)  # the optional moves
         nodes = dict(self.initial_nodes[0])
         moves = net.all_moves()
         for move in moves:
@@ -108,7 +108,9 @@ class NetworkLayout(NodeLayout):
         self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
         self.possible_peers = adjacency(nodes, [*links, *opened])
         failing = self.possible_links(self.participants) if net.disconnects else []
+        # Both directions of each link that a move, a node or the `disconnects` budget can break.
         self.breakable_links = both_directions([*closed, *failing])
+        # The optional semantics that this network uses, and the initial values of their slots.
         self.faults = [kind(self) for kind in self.fault_types if kind.is_used(net)]
         self.fault_slots = {name: v for fault in self.faults for name, v in fault.slots().items()}
 
@@ -158,6 +160,8 @@ class NetworkLayout(NodeLayout):
         """
         net = self.net
         ends = [(u, v) for u in nodes for v in self.possible_peers[u]]
+        # A link is half-open while one end has not noticed its failure. In the "ideal" world both
+        # notice at once, and TCP tracks this in slots of its own.
         has_flags = net.world == "real" and net.transport == "link"
         half_open = self.breakable_links if has_flags else frozenset()
         receivers = {name for name in nodes if self.has_handler(name, "receive")}
@@ -165,6 +169,7 @@ class NetworkLayout(NodeLayout):
         unbuffered = policy.synchronous - half_open
         channels = [end for end in ends if end[1] in receivers and end not in unbuffered]
         returns = [c for c in channels if c in half_open and self.has_handler(c[0], "returned")]
+        # A budget of 0 or ALL (unlimited) never changes, so it needs no slot.
         budgets = (net.at_most if self.may else 0, net.losses, net.duplicates, net.early)
         return [
             *nodes,
@@ -207,6 +212,8 @@ class NetworkLayout(NodeLayout):
             duplicates=net.duplicates,
             early=early,
         )
+        # The slots that are equal in all initial states. Queues start empty, and no link has an
+        # unnoticed failure ("fallen"). GROUND is the environment's state.
         shared: dict[SlotName, Any] = dict.fromkeys(self.names, ()) | self.fault_slots
         shared |= {name: False for name in self.names if has_tag(name, "fallen")}
         shared |= {
@@ -278,6 +285,7 @@ class NetworkLayout(NodeLayout):
                 connection=connection,
             )
         except RecursionError:
+            # A send to a disconnected peer calls `returned` at once, which recurses if it resends.
             if not self.has_handler(node_name, "returned"):
                 raise
             raise ModelError(
@@ -294,6 +302,7 @@ class NetworkLayout(NodeLayout):
         """Return a node's active timers, in seconds by name. A crashed node has none."""
         has_timers = state.up and method_of(state.node, "timers") is not None
         try:
+            # `with_clocks()` drops the countdowns, so that more states share a cached result.
             timers = self.timers_of(state.with_clocks()) if has_timers else {}
         except (Exception, SystemExit) as error:
             where = f"{type(state.node).__name__}.timers()"
@@ -347,6 +356,7 @@ class NetworkLayout(NodeLayout):
         params = list(signature(move).parameters.values()) if callable(move) else []
         # The first parameter counts even if it has a default.
         names = [p.name for p in params if p is params[0] or p.default is p.empty]
+        # `ground` means a node of that name only if the network has no environment state.
         if names == ["ground"] and (self.net.ground is not None or "ground" not in self.nodes):
             if self.net.ground is None:
                 name = getattr(move, "__name__", move)
@@ -364,6 +374,7 @@ class NetworkLayout(NodeLayout):
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
         """Call a function move, and return its validated change or why it is disabled."""
         name = getattr(move, "__name__", "happens")
+        # The move must not mutate its argument or captured state, nor depend on a set's order.
         guard = MutationGuard(None, (move, argument))
         change = call_order_free(name, move, argument, change_key)
         guard.verify(name)
@@ -373,7 +384,7 @@ class NetworkLayout(NodeLayout):
             )
         if isinstance(change, Change):
             validate_change(change, name, self.nodes, GROUND in self.slot)
-            if change.tells:
+            if change.tells:  # injected messages must be made immutable
                 return replace(change, tells=[(to, self.pack(m)) for to, m in change.tells])
         return change
 
@@ -407,6 +418,7 @@ class NetworkLayout(NodeLayout):
         now, later = self.split_by_detection(change.falls, change.cuts)
         now += [end for u, v in change.parts for end in ((u, v), (v, u))]
         pairs = [(actor, to) for actor, to, *_ in (*change.falls, *change.cuts, *change.opens)]
+        # The nodes whose handlers the change calls, and all that they reach synchronously.
         involved = self.synchronous_closure(
             *(node_name for node_name, _ in now),
             *(end for pair in change.meets for end in pair),
@@ -425,6 +437,8 @@ class NetworkLayout(NodeLayout):
         channels = [channel for channel in self.channels if channel[0] in involved]
         requests = [("wish", name, "") for name in involved] if self.policy.has_dialling else []
         returns = [("back", *channel) for channel in now]
+        # A node that loses its state (`forgets`) reads which initial state it returns to, and
+        # clears its queues and outgoing channels.
         reset = [name for actor in change.forgets for name in (ORIGIN, *self.volatile_slots(actor))]
         reset += [end for end in later if end[0] in change.forgets]
         extra += self.fault_reads("send", *channels)
@@ -471,10 +485,12 @@ class NetworkLayout(NodeLayout):
 
 def change_key(change: object) -> str:
     """Encode a move's result, ignoring the order of its links and of different receivers."""
+    # A string says why the move is disabled. All reasons count as the same result.
     if not isinstance(change, Change):
         return "disabled"
     parts = attributes(change)
     ground = parts.pop("ground")
+    # Injected messages keep their order per receiver. The remaining parts are sorted.
     tells = FIFO.normalize(parts.pop("tells"), False)
     return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
 

@@ -46,8 +46,11 @@ class NodeProjection:
         """Return the projection for all nodes of the sample's class."""
         # The stored fields behind the attributes that the property reads; None if unknown.
         fields = fields_behind(self.reads.attributes, node_class(sample))
+        # A mutable node is stored as a snapshot, whose fields only the object layer can read.
         if is_snapshot(sample):
             return lambda node: self.objects.projected_key(node, fields)
+        # The whole node is the key if its reads are unknown, or if the property compares nodes that
+        # cannot be copied to make them distinct objects.
         if fields is None or (self.reads.compares_nodes and not is_record(sample)):
             return identity
         get_fields = field_getter(fields, type(sample))
@@ -107,6 +110,7 @@ class PropertyReads:
         used = projection.reads.net_attributes
         if used - {"nodes", "links", "down", "under_way"}:
             return None
+        # The nodes occupy the first slots.
         nodes = range(len(compiler.nodes)) if used - {"under_way"} else named
         projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
         if "under_way" in used:
@@ -129,6 +133,7 @@ class DistinctNodes:
     def __init__(self, values: Any, node_count: int) -> None:
         """Copy each repeated node object among the first `node_count` slots, which hold nodes."""
         self.values = values
+        # By slot, the value that replaces the one in `values`.
         self.copies = dict[Slot, NodeState]()
         seen = set[int]()
         for slot in range(node_count):

@@ -57,6 +57,7 @@ def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
     ]
     declarations += [(PropertyKind.LEADS_TO, tuple(pair)) for pair in net.leads_to]
     if net.rests:
+        # `rests` requires that the network becomes quiescent, and so has no function.
         declarations.append((PropertyKind.TERMINATION, ()))
     counts: Counter[str] = Counter()
     for kind, funcs in declarations:
@@ -72,7 +73,7 @@ def lambda_location(net: Network, name: str) -> str | None:
     """
     _, funcs = dict(declared_properties(net)).get(name, (None, ()))
     for func in funcs:
-        function = getattr(func, "func", func)
+        function = getattr(func, "func", func)  # unwrap a `functools.partial`
         if function.__name__ == "<lambda>":
             code = unwrap(function).__code__
             return f"{code.co_filename.rpartition('/')[2]}:{code.co_firstlineno}"
@@ -144,7 +145,7 @@ def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> lis
             if node is not None and kind is not None and name not in nodes_of_class(compiler, kind):
                 problem = f"node {name} is a {node_class(node).__name__}, not a {kind.__name__}"
                 raise ModelError(f"{function_label(func)}: {problem}; rename the parameter")
-            if name == "net" or node is not None:
+            if name == "net" or node is not None:  # bound by its name, not by its class
                 continue
             if kind is None:
                 choices = ", ".join(compiler.nodes)
@@ -179,6 +180,7 @@ def instantiate(
             all(issubclass(node_class(nodes[v]), kind) for v, kind in classes)
             for nodes in compiler.initial_nodes
         ]
+        # Skip an assignment that repeats a node, or that fits no initial state.
         if len(set(names)) < len(names) or not any(fits):
             continue
         for index, reads in enumerate(analyses):
@@ -199,6 +201,7 @@ def guard_by_class(
     `classes` holds (slot of a node, required class) pairs. Elsewhere the predicate returns
     `otherwise`, where None means that it passes.
     """
+    # Also read the nodes whose class is tested. They come last, and `inner` does not get them.
     extra = tuple(dict.fromkeys(slot for slot, _ in classes if slot not in inner.reads))
     reads = (*inner.reads, *extra)
 
@@ -213,6 +216,7 @@ def guard_by_class(
         inner,
         reads=reads,
         check=partial(guarded, inner.check, otherwise),
+        # `test` only says whether the predicate fails, without building a Violation.
         test=partial(guarded, inner.fails, otherwise is not None),
         # The key of a projected node includes its class.
         projections={slot: None for slot, _ in classes} | inner.observed,
@@ -224,6 +228,8 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
     net = compiler.net
     pairs = [func for pair in net.leads_to for func in pair]
     for func in dict.fromkeys([*(func for kind in KINDS for func in getattr(net, kind)), *pairs]):
+        # A parameter that is named after a node is bound to that node alone, although its class
+        # annotation suggests that it ranges over all of them.
         named = {
             name: kind for name, kind in required_parameters(func).items() if name in compiler.nodes
         }
@@ -253,6 +259,7 @@ def make_predicate(
     func = reads.func
     is_goal = property_kind is PropertyKind.REACHABILITY
     bindings = {name: chosen.get(name, name) for name in reads.parameters}
+    # Takes the arguments by name, and gives the function live copies of mutable nodes.
     call = compiler.objects.adapt_property(func, partial(call_property, func, property_kind))
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
 
@@ -261,6 +268,7 @@ def make_predicate(
     def bind(values: tuple[Any, ...]) -> dict[str, Any]:
         if not takes_net:
             return {name: state.node for name, state in zip(slots, values, strict=True)}
+        # If the function compares node objects, no two names may share one.
         state: Any = (
             DistinctNodes(values, len(compiler.nodes)) if reads.needs_distinct_nodes else values
         )
@@ -330,6 +338,7 @@ def to_violation(
 @lru_cache(256)
 def has_assert(code: CodeType) -> bool:
     """Return whether a function can raise AssertionError itself; `python -O` removes asserts."""
+    # The opcode, or else a name, refers to AssertionError. A constant only mentions it.
     return any(
         instruction.opname == "LOAD_ASSERTION_ERROR" or "AssertionError" in instruction.argrepr
         for instruction in get_instructions(code)
@@ -386,6 +395,7 @@ def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
 
 def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
     """Return the messages in flight, as (sender, receiver, message)."""
+    # Forces a rebuild if delivered messages stay on channels, where they would seem in flight.
     compiler.observe_channels()
     slot = compiler.slot
     # The slot ("ended", u, v) lists TCP connections that have ended with messages still to read.
@@ -396,6 +406,7 @@ def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
         for ended in values[slot[name]]
     ]
     queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
+    # Strip each item's deadlines, and restore the message as it was sent.
     return tuple([(u, v, unpack(payload(item))) for (u, v), items in queues for item in items])
 
 

@@ -124,6 +124,7 @@ class StepFactory:
         footprint = self.footprint(accesses, takes)
         if emptiness_only:
             footprint = replace(footprint, emptiness_only=emptiness_only)
+        # Several actions can have the same label, so a counter makes the cache key unique.
         self.labels[action, arguments] += 1
         key = f"{action}{arguments}{self.labels[action, arguments]}"
         keys = key, narrowed_key or key
@@ -142,6 +143,7 @@ class StepFactory:
         if source is not None and kind is StepKind.PROTOCOL:  # timed mode needs their deadlines
             label = f"{action}({', '.join(value for _, value in arguments)})"
             self.actions.append(Action(label, source, footprint, branching.outcomes))
+        # The steps after the first are told apart by the argument "way".
         for choice in range(limit):
             yield Step(
                 action,
@@ -210,6 +212,7 @@ class StepFactory:
             if isinstance(arrival := self.arrive(slots, channel, item), Disabled):
                 return [arrival]
             execution = self.layout.begin_step(slots)
+            # The engine dequeues only a FIFO head. Any other message is removed by an append.
             if not takes_head and not keeps_message:
                 execution.append(channel, Removal(item))
             return self.receive(
@@ -217,6 +220,7 @@ class StepFactory:
             )
 
         reads, appends = self.layout.handler_accesses(v, u)
+        # Duplication is a fault that need never happen, like a loss.
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
         action = "deliver again later" if duplicate else "deliver"
         # "fallen" is set while the link is down unnoticed. "in doubt", if the layout has it,
@@ -282,10 +286,11 @@ class StepFactory:
         def report_loss(
             slots: SlotValues, item: Any, rest: SlotValues, removals: SlotValues
         ) -> list[Outcome]:
-            if not is_ready(item):
+            if not is_ready(item):  # in timed mode, its minimum latency has not passed
                 return []
             message = payload(item)
             if not is_reported and not self.layout.faults:  # nothing reacts to the loss
+                # The message is the fairness key, and no handler is called.
                 return [Outcome({**slots, **rest}, removals, message, [])]
             execution = self.layout.begin_step(slots)
             execution.values |= rest
@@ -380,6 +385,7 @@ class StepFactory:
             picked = dynamic_footprint(number, slots[channel])
             return [picked] if isinstance(picked, Disabled) else act(slots, picked.message)
 
+        # The effect on a message does not depend on its position, so all steps share one cache.
         shared_key = None if self.effect_cache is None else f"{action}{channel}"
         accesses = [*reads, channel], [*appends, channel]
         for number in range(limit):
@@ -480,6 +486,7 @@ class StepFactory:
 
         def ends_to_await(change: Change) -> Sequence[Channel]:
             """Return `awaited_ends`, or none for a change that no node observes."""
+            # GROUND is the environment's state. Changing only that involves no link.
             is_invisible = serves == GROUND and change == Change(ground=change.ground)
             return () if is_invisible else awaited_ends or ()
 
@@ -514,7 +521,7 @@ class StepFactory:
             for after in execution.apply_change(change):
                 happened = True
                 yield after.outcome()
-            if not happened:
+            if not happened:  # no branch means that a receiver deferred
                 yield Disabled(
                     deferred_reason, permanent=isinstance(deferred_reason, PermanentReason)
                 )

@@ -92,6 +92,7 @@ class UntimedTimeouts:
         action = "timeout too early" if self.is_early else "timeout"
         kind, serves = (StepKind.LOSS, None) if self.is_early else (StepKind.PROTOCOL, self.node)
         arguments = (("node", self.node),)
+        # Any peer might have a timer named after it, so declare the channels of all of them.
         accesses = self.accesses(*self.channels)
         tested = self.footprint(*self.channels).emptiness_only
         steps = self.factory.make_steps(
@@ -143,12 +144,14 @@ class UntimedTimeouts:
         """Yield the outcomes of each timer that may fire, or else the condition that is not met."""
         node = self.node
         timers = self.timers(slots[self.node])
+        # A timer is busy if it names a peer with a message in flight. Early steps fire exactly the
+        # busy timers, and normal steps the others.
         ready = [name for name in timers if self.is_busy(slots, name) == self.is_early]
         if outcomes := [each for name in ready for each in expire(self.layout, slots, node, name)]:
             yield from outcomes
         elif not timers:
             yield self.no_timer(slots[node])
-        elif ready:
+        elif ready:  # every handler deferred its timeout
             yield self.factory.deferral(node, "timeout")
         elif self.is_early:
             yield Disabled(f"a message is in flight between {node} and a peer that it awaits")

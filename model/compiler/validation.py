@@ -42,6 +42,8 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
             )
         validate_nodes(nodes)
     named = [item for nodes in initial_nodes for item in nodes.items()]
+    # A Snapshot stands for a subclass of Node, whose class is checked elsewhere. Every other node
+    # is stored in states as it is, so it must be immutable and hashable.
     frozen = [(name, node) for name, node in named if not isinstance(node, Snapshot)]
     if net.harmless and len(frozen) == len(named):
         raise ModelError("harmless applies only to subclasses of roamcheck.Node")
@@ -96,6 +98,7 @@ def validate_nodes(nodes: Mapping[str, Any]) -> None:
         for field in fields(node) if is_dataclass(node) else ():
             value = getattr(node, field.name)
             annotation = str(field.type)
+            # Catches ("a") written for ("a",). A union annotation might allow a string.
             if isinstance(value, str) and annotation.startswith("tuple[") and "|" not in annotation:
                 raise ModelError(
                     f"{name}: {field.name}={value!r} is a string, not a tuple; write ({value!r},)"
@@ -130,6 +133,7 @@ def validate_keywords(net: Network) -> None:
         raise ModelError(
             "nodes must be a mapping like {'a': A(), 'b': B()}, or a list of such mappings"
         )
+    # The node names of the first initial state, if there is one.
     names = [*map(str, next(iter(initial_nodes), ()))]
     raise_first(fault_option_errors(net, names))
     validate_groups(net.symmetric, names)

@@ -53,7 +53,7 @@ class TcpExecution(StepExecution):
         self, change: Change, ends: Sequence[Channel] | None = None
     ) -> Disabled | None:
         """Connecting waits for the peer to be reachable, not for it to notice old connections."""
-        for node, other, *_ in change.opens:
+        for node, other, *_ in change.opens:  # `opens` has (dialler, peer, ...)
             if not self.can_reach(node, other):
                 return Disabled(f"{other} is running, and no partition separates it from {node}")
         return None
@@ -86,6 +86,7 @@ class TcpExecution(StepExecution):
         # `left` holds (leaving node, peer) pairs. `ending` holds the directions (sender, receiver)
         # whose receiver will notice the end later; a cut ends both.
         left = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
+        # `link_down` needs the connection numbers, so read them before `abandon` drops them.
         numbers = [self.connection(*end) for end in left]
         ending = [end for end in left if self.is_live(*end)]
         ending += [end for u, v in change.cuts for end in ((u, v), (v, u))]
@@ -103,6 +104,8 @@ class TcpExecution(StepExecution):
     def crash(self, name: str) -> Iterator[StepExecution]:
         """End all of a node's connections, then stop it."""
         peers = [other for other in self.layout.nodes if ("live", name, other) in self.values]
+        # The peers of live connections notice the end later. The node itself loses whatever it
+        # could still have read, from ended connections too.
         ending = [(name, other) for other in peers if self.is_live(name, other)]
         for other in peers:
             self.abandon(name, other)
@@ -115,6 +118,7 @@ class TcpExecution(StepExecution):
         # With no live connection, the newest is the last ended one.
         if not self.is_live(node, other):
             self.values["ended", other, node] = self.values["ended", other, node][:-1]
+        # The channel (other, node) holds the messages that the node will now never read.
         self.values |= {("live", node, other): None, (other, node): ()}
         self.values[node] = self.values[node].without_link(other)
 

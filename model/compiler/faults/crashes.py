@@ -29,6 +29,7 @@ class Crashes(Fault):
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+        # `crashes` is a count per node, or one total, which gets the empty name here.
         budgets = net.crashes if isinstance(net.crashes, Mapping) else {"": net.crashes}
         counts = " and ".join(
             at_most(count, "crash", "crashes") + (f" of {node}" if node else "")
@@ -39,7 +40,11 @@ class Crashes(Fault):
         return f"{counts}, {each}followed by a restart"
 
     def accounts(self) -> dict[str, int]:
-        """Return the nodes that may crash, each with its position in REMAINING."""
+        """Return the nodes that may crash, each with its position in REMAINING.
+
+        REMAINING is the slot with the tuple of crashes left. If the budget is one total, all nodes
+        share position 0.
+        """
         crashes = self.net.crashes
         if isinstance(crashes, Mapping):
             return {node: n for n, node in enumerate(sorted(crashes)) if crashes[node]}
@@ -56,6 +61,7 @@ class Crashes(Fault):
         for node, account in self.accounts().items():
             arguments = (("who", node), ("budget", "crashes"))
             reads, appends = move_accesses(self.layout, Crash(node))
+            # `account` is the node's position in REMAINING, the slot with the crashes left.
             crash = partial(self.crash, factory, node, account)
             accesses = [REMAINING, *reads], appends
             yield from factory.make_steps("crash", arguments, StepKind.MAY, crash, accesses)

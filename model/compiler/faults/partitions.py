@@ -71,7 +71,9 @@ class Partitions(Fault):
         """Yield the budget's steps: an optional one for each split, and a fair one that heals."""
         for move in (*self.splits, Heal()) if self.splits else ():
             action, arguments = move_label(move)
+            # A MAY step need never happen. An ENVIRONMENT step is fair, so each partition heals.
             kind = StepKind.ENVIRONMENT if isinstance(move, Heal) else StepKind.MAY
+            # A pair (function, accessed slots). BY_BUDGET keeps it apart from the listed moves.
             implementation = self.move_action(move, BY_BUDGET)
             assert implementation is not None
             yield from factory.make_steps(action, (*arguments, BUDGETED), kind, *implementation)

@@ -36,6 +36,7 @@ def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
         "disconnects": net.disconnects,
     }
     if absent := [name for name, budget in budgets.items() if not budget]:
+        # Join as "a, b or c". A listed move can cause a fault even without a budget.
         names = " or ".join(filter(None, (", ".join(absent[:-1]), absent[-1])))
         phrases.append(f"no {names}{' except through moves' if net.all_moves() else ''}")
     return [*filter(None, phrases)]

@@ -31,6 +31,7 @@ class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
         layout.execution_class = TcpExecution
+        # Each pair of nodes that can ever be connected: once in `links`, both ways below.
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
         # How many connection numbers have steps. A search that needs more rebuilds the model.
@@ -47,6 +48,7 @@ class Tcp(Fault):
     def slots(self) -> Mapping[SlotName, Value]:
         slots: dict[SlotName, Value] = {}
         for u, v in self.directions:
+            # An initial link is connection number 0.
             slots["live", u, v] = 0 if v in self.layout.links[u] else None
             slots["ended", u, v] = ()
         return slots
@@ -110,6 +112,8 @@ class Tcp(Fault):
         queue = ("ended", *channel)
         absent = Disabled(f"{v} has yet to notice that its connection {number} to {u} has ended")
 
+        # Returns the connection with this number. A number for which the model has no steps forces
+        # a rebuild with more of them.
         def find(connections: tuple[Ended, ...]) -> Ended | None:
             if (needed := max((each.number + 1 for each in connections), default=0)) > self.limit:
                 raise BranchLimitExceeded(needed, CONNECTIONS)
@@ -140,7 +144,7 @@ class Tcp(Fault):
         label = ("connection", str(number))
         kind = StepKind.PROTOCOL
         steps: list[Step] = []
-        if channel in self.layout.slot:
+        if channel in self.layout.slot:  # there is no channel to a node without `receive`
             arguments = (("from", u), ("to", v), label)
             steps += factory.make_steps(
                 "deliver ended", arguments, kind, deliver, accesses, serves=queue
@@ -148,6 +152,7 @@ class Tcp(Fault):
         arguments = (("node", v), ("of", u), label)
         steps += factory.make_steps("notice", arguments, kind, notice, accesses)
         footprint = factory.footprint(accesses)
+        # While there is no such connection, the queue alone shows that the steps are disabled.
         return factory.with_dynamic_footprint(
             steps, queue, lambda connections: footprint if find(connections) else absent
         )

@@ -91,6 +91,7 @@ class Time(Fault):
         """
         low, high = parse_duration(duration, name, is_maximum)
         if (finer := gcd(self.tick, low, high)) != self.tick:
+            # The key carries the finer tick to the next build; the limit of 1 is not used.
             raise BranchLimitExceeded(1, f"{TICK_DIVIDES}{finer}")
         if high > MAX_TICKS * self.tick:
             raise ModelError(
@@ -140,6 +141,7 @@ class Time(Fault):
         (node, handler, arguments). A clock is (timer name, ticks until it may fire, ticks until it
         must). It keeps running unless the timer fired or was reset, or the node restarted.
         """
+        # `clock[:1]` is (timer name,), the arguments of a timeout or reset event.
         running = {
             clock[0]: clock
             for clock in (() if (node, "restart", ()) in events else before.clocks)
@@ -199,6 +201,7 @@ class Time(Fault):
             act=tick,
             footprint=Footprint(appends=slots),
             needs_effect=True,
+            # One guard per action that serves a timed slot (its `source`).
             guards=tuple(deadline(action) for action in factory.actions if action.source in slots),
         )
 
@@ -220,11 +223,14 @@ def deadline(action: Action) -> Guard:
         return overdue if is_urgent else None
 
     predicate = Predicate(reads if takes is None else (*reads, takes), check)
+    # The costly predicate matters only if the slot that the action serves has an overdue item.
     return Guard(action.source, has_overdue_item, predicate)
 
 
 def has_overdue_item(value: Any) -> bool:
     """Return whether a timer, message or request in this slot has reached its deadline."""
+    # `latest` counts the ticks until the deadline. A slot is a node, or a queue of timed items or
+    # of ended TCP connections, which hold timed messages.
     if isinstance(value, NodeState):
         return any(not latest for _, _, latest in value.clocks)
     return any(
@@ -235,6 +241,7 @@ def has_overdue_item(value: Any) -> bool:
 
 def aged(value: Any) -> Any:
     """Return a timed slot's value one tick later. Counters stop at 0."""
+    # Both counters are in ticks: until an item or timer may be served, and until it must be.
     match value:
         case Timed(item, earliest, latest):
             return Timed(item, max(0, earliest - 1), max(0, latest - 1))
@@ -243,4 +250,4 @@ def aged(value: Any) -> Any:
         case NodeState():
             clocks = ((name, max(0, lo - 1), max(0, hi - 1)) for name, lo, hi in value.clocks)
             return value.with_clocks(tuple(clocks))
-    return tuple(map(aged, value))
+    return tuple(map(aged, value))  # a queue

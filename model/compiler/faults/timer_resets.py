@@ -36,6 +36,7 @@ class TimerResets(Fault):
         resets = [event for event in execution.events if self.is_postponement(execution, event)]
         source = execution.source
         values = execution.values
+        # Only a ClockedState has bits set, so with neither there is nothing to flip or clear.
         if resets or ClockedState in map(type, source.values()):
             for node in self.layout.nodes.keys() & values.keys():
                 values[node] = self.with_timers(node, source[node], values[node], resets)
@@ -44,6 +45,7 @@ class TimerResets(Fault):
         self, node: str, before: NodeState, after: NodeState, events: Collection[Event]
     ) -> NodeState:
         """Return `after` with the bit of each reset timer flipped. Stopped timers lose theirs."""
+        # An event's arguments are `(timer,)`, which is also how `clocks` stores the bit.
         flipped = {key for owner, _, key in events if owner == node}
         if bits := set(before.clocks) ^ flipped:
             running = self.layout.timers(before).keys() & self.layout.timers(after).keys()
@@ -58,7 +60,7 @@ class TimerResets(Fault):
         The timer must have been running and must not have just fired. The reset also does not count
         if the node is unchanged and firing the timer would have done nothing.
         """
-        node, kind, key = event
+        node, kind, key = event  # for a timer event, `key` is (timer name,)
         if kind != "reset_timer" or (node, "timeout", key) in execution.events:
             return False
         before = execution.source[node]
@@ -76,6 +78,7 @@ class TimerResets(Fault):
         channels = [end for end in ((node, timer), (timer, node)) if end in self.layout.slot]
         if reads_channels and any(map(trial.has_traffic, channels)):
             return True
+        # Fire the timer on a copy of the old state, and see whether any branch has an effect.
         try:
             return all(
                 after.error is None

@@ -82,6 +82,7 @@ class Lookahead:
         outlook = self.try_explore(state, set())
         if outlook is None or outlook.violation_distance is not None:
             return outlook
+        # No state violates the property. Only a liveness property can still fail, on a cycle.
         if not outlook.has_cycle or self.property.kind not in LIVENESS_KINDS:
             return outlook
         # Whether a cycle is a counterexample depends on fairness, which the checker decides.
@@ -92,7 +93,7 @@ class Lookahead:
         return outlook if isinstance(verdict, Holds) else None
 
     def try_explore(self, state: State, doomed: set[StateNode]) -> Outlook | None:
-        """As `explore`, but None if a handler raises or the model has too few branches."""
+        """As `explore`, but None if a handler raises or a step needs the model to be rebuilt."""
         try:
             return self.explore(state, doomed)
         except (HandlerRaised, RebuildModel):
@@ -124,7 +125,8 @@ class Lookahead:
                 nearest = distance[node]
             can_succeed = can_succeed or (is_end and not is_violated)
             if is_violated and is_invariant:
-                continue
+                continue  # no later step can undo this violation
+            # `enabled` omits the steps that count only if they change the state, and do not.
             targets = dict(self.graph.successors(node))
             successors[node] = [targets[step] for step in self.graph.enabled(node)]
             for successor in successors[node]:
@@ -134,6 +136,7 @@ class Lookahead:
             if len(queue) > self.max_states:
                 return None
         has_cycle = is_cyclic(successors)
+        # An endless execution may succeed too, except for a RUN property, which needs it to end.
         if has_cycle and not can_succeed and self.property.kind is not PropertyKind.RUN:
             can_succeed = self.has_satisfying_cycle(successors)
         if not can_succeed:
@@ -149,6 +152,7 @@ class Lookahead:
                 # A self-loop is fair only if every enabled fair step stays in the state.
                 node: targets if final_cycle(graph, node) else [t for t in targets if t is not node]
                 for node, targets in successors.items()
+                # "Eventually always" must hold in every state of the cycle.
                 if prop.kind is not PropertyKind.EVENTUALLY_ALWAYS or not graph.failing(prop, node)
             }
         )
@@ -167,6 +171,7 @@ class Lookahead:
         for number in range(len(states) - 1, -1, -1):
             outlook = self.try_explore(states[number], doomed)
             if outlook is None or outlook.can_succeed:
+                # This is the last state that can succeed, so the step out of it is the answer.
                 return number + 1 if outlook and number < len(states) - 1 else None
         return None
 

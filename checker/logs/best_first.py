@@ -110,9 +110,9 @@ class Frontier:
         self.limit = min(limit, search.max_stalled_states)
         self.most_lines = 0  # that any visit has matched
         self.queue: list[tuple[int, int, int, Stage, Visit]] = []  # a heap; see `push`
-        self.seen: set[Hashable] = set()
+        self.seen: set[Hashable] = set()  # the `key` of each visit so far
         self.order = count(0, -1)  # among equals, the newest first
-        self.gave_up = False
+        self.gave_up = False  # whether `limit` or the deadline ended the search
         self.may_speculate = True  # whether to try faults and unrecorded handler calls
         self.latest: Visit | None = None  # its last step is the culprit if a monitor raises
 
@@ -136,6 +136,7 @@ class Frontier:
 
     def __iter__(self) -> Iterator[Visit]:
         search = self.search
+        # Among equals the newest is taken first, so this starts with initial state 0.
         for index in reversed(range(len(search.model.initial_states))):
             self.push(Visit(search.initial_cursor(index), parent=None, initial=index), Stage.LOGGED)
         stalled = 0  # visits since a further line last matched
@@ -163,7 +164,8 @@ class Frontier:
         """Queue the successors of one stage, and the visit itself for the next stage.
 
         `faults` counts the faults on the path to those successors. If a persistent set is known,
-        only its steps need trying, and the later stages are skipped.
+        only its steps need trying, and the later stages are skipped: that is a set of steps with
+        one of which some matching execution begins, if any exists.
         """
         search = self.search
         matches = self.persistent_set(visit.cursor) if stage is Stage.LOGGED else None
@@ -173,6 +175,7 @@ class Frontier:
             if stage < last_stage:
                 self.push(visit, Stage(stage + 1))
         for match in reversed(matches):  # the newest visit is taken first
+            # A step is assumed if it runs a handler that no log records.
             is_assumed = search.is_assumed(match)
             if is_assumed and not self.may_speculate:
                 continue
@@ -198,6 +201,7 @@ class Frontier:
         """
         while len(visit.steps) < self.max_stride:
             matches = self.persistent_set(visit.cursor)
+            # Stop at a choice between steps, or at a step that consumes no log line.
             if matches is None or len(matches) > 1 or not matches[0].lines:
                 return
             visit.steps.append(matches[0].step)
@@ -248,11 +252,14 @@ class LogSearch(StepSelector):
         greedy = self.explore(Frontier(self, is_greedy=True, limit=limit))
         if greedy.is_complete and not (greedy.pending and self.may_finish(greedy.last)):
             return greedy
+        # Faults make steps depend on each other, so the exact pass decides and has no extra limit.
         if self.has_fault_model:
             exact = self.explore(Frontier(self))
             return greedy if greedy.is_complete and greedy.rank >= exact.rank else exact
         if greedy.gave_up or isinstance(self.layout, World):  # a scenario's local steps commute
             return greedy
+        # Otherwise the greedy pass decides, unless a short exact pass finds a better, complete
+        # match. That pass may overwrite `divergence`, the furthest line with unexpected effects.
         divergence = self.divergence
         exact = self.explore(Frontier(self, limit=MAX_EXACT_STATES))
         if exact.is_complete and exact.rank > greedy.rank:
@@ -277,7 +284,7 @@ class LogSearch(StepSelector):
         # A monitor raised in the latest step. The execution ends just before that step.
         except MonitorFailure as failure:
             assert frontier.latest is not None
-            self.exception = failure.args[0]
+            self.exception = failure.args[0]  # the traceback
             match = frontier.latest.to_match(is_complete=True)
             path = match.steps[:-1]
             return replace(match, steps=path, last=state_after(self.model, match.initial, path))
@@ -325,6 +332,7 @@ class LogSearch(StepSelector):
         They are repeated until none changes the state. The new visit becomes `frontier.latest`, so
         that it is blamed if a monitor raises.
         """
+        # If the logged exception is raised here, the execution ends and nothing may follow.
         if not self.unlogged_node_steps or self.raises(visit.cursor):
             return visit
         cursor = copy_cursor(visit.cursor)
@@ -350,6 +358,7 @@ class LogSearch(StepSelector):
         logged = set(self.logs)
         if not isinstance(self.layout, World):  # a crashed node drops messages silently
             logged -= set(self.crash_steps.values())
+        # Item 1 of a step's key is the node that takes it.
         return [
             number
             for number, step in enumerate(self.model.steps)
@@ -358,6 +367,7 @@ class LogSearch(StepSelector):
         ]
 
     def changes_state(self, cursor: Cursor, match: Match) -> bool:
+        """Return whether the step consumes a message, sends one, or gives a slot a new value."""
         takes_message = self.model.steps[match.step].footprint.takes is not None
         return (
             takes_message
@@ -430,6 +440,7 @@ class LogSearch(StepSelector):
         if self.exception is not None or not self.has_fault_model:
             return True
         steps = self.model.steps
+        # The slots of the nodes that have a timeout pending.
         waiting = {
             steps[n].serves for n in self.pending_steps(state) if steps[n].action == "timeout"
         }
@@ -438,6 +449,7 @@ class LogSearch(StepSelector):
             node for n, node in self.crash_steps.items() if "budget" not in dict(steps[n].arguments)
         }
         slots = [self.layout.slot[node] for node in self.logs if node not in mortal]
+        # A timer of a node that cannot crash for good would have fired, and been logged.
         if self.is_timed:
             has_running_timer = any(getattr(state[slot], "clocks", ()) for slot in slots)
         else:
@@ -450,8 +462,10 @@ class LogSearch(StepSelector):
         pending = [*self.pending_steps(state)]
         while pending == [self.tick]:
             after = self.outcome(pending[0], state)
+            # Stop if the tick yields no state (it is disabled or raises), or nothing follows it.
             if not isinstance(after, tuple) or not (later := [*self.pending_steps(after)]):
                 break
             state = after
             pending = later
+        # The tick is named only if nothing else is pending.
         return tuple(str(steps[n]) for n in pending if n != self.tick or len(pending) == 1)

@@ -31,6 +31,7 @@ def find_replacements(
     replacements = {}
     undecided = []
     for prop in search.model.properties:
+        # If the logged state changes alone prove the violation, no other execution can avoid it.
         if prop.name in violated and not is_recorded(search, explanation, prop):
             search.deadline = max(search.deadline, monotonic() + GRACE_SECONDS)
             others = SatisfyingFrontier(search, prop)
@@ -81,6 +82,7 @@ def known_initial_slots(search: LogSearch) -> set[int]:
     slots = set()
     for name in search.logs:
         states: list[Any] = [state[layout.slot[name]] for state in search.model.initial_states]
+        # A log records changes field by field, so the node must have fields.
         has_fields = is_dataclass(states[0].node) or isinstance(states[0].node, Snapshot)
         # A `noted` handler changes the node in other nodes' steps.
         if has_fields and len(set(states)) == 1 and not layout.has_handler(name, "noted"):
@@ -111,6 +113,7 @@ class SatisfyingFrontier(Frontier):
         inherited from the parent, and is part of the key.
         """
         monitor = self.monitor
+        # One monitor serves all paths, so reset it to this path's history.
         monitor.findings.clear()
         inherited = visit.parent.waiting if visit.parent else None
         monitor.waiting = visit.waiting = dict(inherited or {})
@@ -123,6 +126,7 @@ class SatisfyingFrontier(Frontier):
         A property of quiescent states never allows that, since the order decides which states are
         quiescent.
         """
+        # The channels that the step takes from or sends on.
         changed = {self.search.model.steps[match.step].footprint.takes, *match.context.sent}
         for slot, value in match.context.items():
             before = cursor.state[slot]
@@ -139,6 +143,7 @@ class SatisfyingFrontier(Frontier):
         """
         search = self.search
         monitor = self.monitor
+        # If `match` leaves no step pending and all logs have ended, so must its replacement.
         must_finish = is_whole_run(search, match)
         try:
             for visit in self:
@@ -150,6 +155,6 @@ class SatisfyingFrontier(Frontier):
                 if not monitor.findings:
                     pending = () if search.is_finished(cursor) else search.next_events(state)
                     return replace(visit.to_match(match.is_complete), pending=pending)
-        except MonitorFailure:
+        except MonitorFailure:  # a monitor node raised, so the other executions stay unexplored
             self.gave_up = True
         return None

@@ -21,6 +21,7 @@ VERSION_2_WORDS = re.compile("|".join(f'"{word}"' for word in (*VERSION_2_EVENTS
 
 def required_format(log: str) -> str:
     """Return the oldest format that has every event and key of these lines."""
+    # A cheap text search first, so that only lines that may need version 2 are parsed.
     for line in filter(VERSION_2_WORDS.search, log.split("\n")):
         data = parse_object(line) or {}
         if data.get("do") in VERSION_2_EVENTS or "connection" in data:
@@ -40,6 +41,7 @@ def add_marker(log: str) -> str:
     first, _, rest = log.partition("\n")
     if first == '{"do":"end"}':  # earlier releases compare this line literally
         return f"{{{marker}}}\n{log}"
+    # Insert the marker as the last key of the first JSON object.
     return f"{first.removesuffix('}')},{marker}}}\n{rest}"
 
 
@@ -69,6 +71,7 @@ def reject_newer_log(path: Path) -> None:
             for line in filter(None, (line.removeprefix("\ufeff").strip() for line in file)):
                 data = parse_object(line) or {}
                 reject_newer(path, data.get(KEY, data.get("format")))
+                # The marker is in the first event or in a comment before it.
                 if not is_comment(line):
                     return
     except OSError:

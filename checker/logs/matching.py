@@ -121,10 +121,13 @@ class Matcher:
         self.logs = logs
         # The values of a scenario have fixed types, so Python's faster equality is exact.
         self.matches = eq if isinstance(layout, World) else matches
+        # Builds a key of `cache`. An `ExactTuple` tells apart values such as 1 and True.
         self.make_key = tuple if isinstance(layout, World) else ExactTuple
+        # A timed model has a step that advances time, the tick. It is the last step.
         self.is_timed = model_tick(model) is not None
         self.tick = len(model.steps) - 1 if self.is_timed else None  # its step index
-        self.cache: dict[Any, Any] = {}  # of `execute`
+        self.cache: dict[Any, Any] = {}  # results of `execute`, by step and the values it reads
+        # The traceback with which a log ends, if a handler raised.
         self.exception = next(filter(None, map(logged_exception, logs.values())), None)
         self.divergence: Divergence | None = None  # the one after the most matched lines
         self.steps_by_key: dict[tuple[str, ...], list[int]] = {}  # indices, by `key`
@@ -139,9 +142,11 @@ class Matcher:
         """
         arguments = dict(step.arguments)
         if step.action == "notice":
+            # The first two arguments are the node that notices and its peer.
             return "left", *[*arguments.values()][:2]
         if is_single_node_step(step):
             event, node, peer = SINGLE_NODE_ACTIONS[step.action]
+            # A step without a peer, such as a timeout, names its node in its first argument.
             first = step.arguments[0][1]
             return (
                 (event, first)
@@ -171,6 +176,7 @@ class Matcher:
                 return find(("returned", node, data["from"]), ())
             case "timeout" | "act":
                 return find((line.do, node), ())
+            # The model has a separate step in which the node notices this broken link.
             case "left" if ("left", node, data["by"]) in self.steps_by_key:
                 return find(("left", node, data["by"]), ())
             case "left" | "joined" if data["by"] in self.logs and "connection" not in data:
@@ -203,6 +209,7 @@ class Matcher:
         # Becomes the budget's slot and what remains of it after the step.
         budget = None
         if step.cost is not None:
+            # The step spends from a limited budget of moves or faults; `claim` deducts its share.
             slot, claim = step.cost
             budget = slot, claim(state[slot])
             if isinstance(budget[1], Disabled):
@@ -236,6 +243,7 @@ class Matcher:
             if line is None:
                 event = format_event(expected.line)
                 return f"the log of {node} has ended, but the model expects {event}"
+            # Compare the event first, then the connection if it is logged, then the effects.
             for key, value in expected.line.items():
                 if not self.matches(line.data.get(key), value):
                     return Mismatch(node, f"the model expects {format_event(expected.line)}")
@@ -287,6 +295,7 @@ class Matcher:
         is_cut = ("budget", "disconnects") in step.arguments
         # Only a move has an actor, whose line names the move. A disconnect fault has none.
         actor = "" if is_local or is_cut else actor_of(step.action, step.arguments)
+        # Each node with a log whose handler ran, once. An event begins with its node's name.
         for node in dict.fromkeys([name for name, *_ in context.events if name in self.logs]):
             slot = self.layout.slot[node]
             before, after = (
@@ -294,7 +303,7 @@ class Matcher:
             )
             action = step.action if node == actor else ""
             line = log_line(node, context.events, after, action, self.codec.encode)
-            if line is not None:
+            if line is not None:  # None: the node logs nothing for this step
                 connection = line.pop("connection", 0)  # optional in a log, so compared apart
                 yield ExpectedLine(
                     node=node,
@@ -329,7 +338,11 @@ class Matcher:
         return sends
 
     def describe_difference(self, line: Mapping[str, Any], model: ExpectedLine) -> str | None:
-        """Return how the logged sends or state differ from the model's, or None if they agree."""
+        """Return how the logged sends or state differ from the model's, or None if they agree.
+
+        Each part of `line` is optional: "sends" maps receivers to messages, "changes" holds the
+        fields that the step changed, and "state" holds any fields after the step.
+        """
         node = model.node
         if "sends" in line and not self.matches(line["sends"], model.sends):
             # A log may also list empty sends, and those that the model discards on a dead
@@ -368,13 +381,14 @@ class Matcher:
         takes = self.model.steps[match.step].footprint.takes
         if takes is not None:
             state[takes] = state[takes][1:]
-        if match.budget is not None:
+        if match.budget is not None:  # (slot, what remains of the budget of moves and faults)
             state[match.budget[0]] = match.budget[1]
         for slot, value in match.context.items():
             state[slot] = value
         for slot, messages in match.context.sent.items():
             try:
                 state[slot] = slots[slot].append(state[slot], messages)
+            # Appending to a monitor node's slot runs its handler, which may raise.
             except HandlerError as error:
                 raise MonitorFailure(format_error(error), cursor.matched) from error
         for node, line in match.lines:
@@ -398,6 +412,7 @@ def logged_exception(log: NodeLog) -> str | None:
     end = log.text.find(b"\n", position)
     try:
         data = json.loads(log.text[start : end if end >= 0 else None])
+        # In an event ("do"), the word is only part of the data. The traceback has its own line.
         return None if "do" in data else str(data[RAISED])
     except (ValueError, KeyError, TypeError):
         return None

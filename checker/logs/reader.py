@@ -86,17 +86,19 @@ class NodeLog:
                 try:
                     data = json.loads(text) if not is_blank(text) else {}
                 except (ValueError, RecursionError):
+                    # A last line without a newline may be half written, if the node was killed.
                     if end < 0 and is_cut_off(text):
                         self.is_truncated = True
                         return None
                     raise self.error(number, "invalid JSON", 'expected {"do": …}') from None
+                # A blank line or a comment becomes {}, which is skipped below.
                 data = data if self.validate_event(data, number) else {}
                 if len(self.parsed) > MAX_CACHED_LINES:
                     self.parsed.clear()
                 self.parsed[text] = data
             if data:
                 if data["do"] == "end":
-                    if offset < self.last_offset:
+                    if offset < self.last_offset:  # where the last event starts
                         raise self.error(number, "events follow `end`", "it must be the last line")
                     return None
                 return LogLine(number, data["do"], data, next_offset)
@@ -110,6 +112,8 @@ class NodeLog:
         keys = without_comments(data).keys()
         if not keys:
             return False
+        # "do" names the kind of event. ACTION_KEYS has its required keys, and KEYS all allowed
+        # ones.
         do = data.get("do")
         if not isinstance(do, str) or do not in ACTION_KEYS:
             raise self.error(
@@ -158,6 +162,7 @@ def read_utf8(path: Path) -> bytes | mmap.mmap:
             return data
     except OSError as error:
         raise FileError(f"{path}: cannot be read: {error.strerror}") from None
+    # Another encoding, or lines that end in CR alone: convert the log in memory.
     return read_text(str(path), MAX_CONVERTED_BYTES).encode()
 
 
@@ -169,6 +174,7 @@ def is_cut_off(line: bytes) -> bool:
     """Return whether invalid JSON may be the start of one event, and does not hide whole ones."""
     text = line.decode("utf-8-sig", errors="replace").strip().rstrip("\0")
     try:
+        # This succeeds if the line begins with a whole JSON value, which skipping would lose.
         json.JSONDecoder().raw_decode(text)
     except (ValueError, RecursionError):
         return text[:1] in ("{", "")
@@ -181,6 +187,7 @@ def find_last_event(text: bytes | mmap.mmap) -> tuple[int, Mapping[str, Any]]:
     while end > 0:
         start = text.rfind(b"\n", 0, end) + 1
         data = {} if is_blank(line := text[start:end]) else parse_object(line)
+        # None is a line that is no JSON object. It counts as the last line, with no keys.
         if data is None or without_comments(data):
             return start, data or {}
         end = start - 1

@@ -45,12 +45,15 @@ class StepSelector(Matcher):
         self, model: Model, layout: NodeLayout, codec: LogCodec, logs: Mapping[str, NodeLog]
     ) -> None:
         super().__init__(model, layout, codec, logs)
+        # Whether the network has faults or time, which no log records.
         self.has_fault_model = any(isinstance(fault, UNLOGGED_FAULTS) for fault in layout.faults)
         self.is_tcp = any(isinstance(fault, Tcp) for fault in layout.faults)
         nodes = [node for node in layout.nodes if node not in layout.monitors]
         # A node with a `returned` handler gets undelivered messages back.
         self.sees_losses = any(layout.has_handler(node, "returned") for node in nodes)
-        # Notes, and timers that wait for an empty channel, make local steps depend on each other.
+        # Local steps of different nodes may depend on each other if a node has no log, has a
+        # `noted` handler (which runs in other nodes' steps), or has a timer named after a peer
+        # (which waits for an empty channel).
         self.are_nodes_independent = not isinstance(layout, World) and all(
             node in logs
             and not layout.has_handler(node, "noted")
@@ -59,6 +62,7 @@ class StepSelector(Matcher):
             )
             for node in nodes
         )
+        # The step indices of the two later stages. Those of the first depend on the log lines.
         self.stages: dict[Stage, list[int]] = {Stage.FAIR: [], Stage.FAULT: []}
         for number, step in enumerate(model.steps):
             if not self.is_redundant_loss(step):
@@ -70,11 +74,12 @@ class StepSelector(Matcher):
             for number, step in enumerate(model.steps)
             if step.action == "crash" and (node := dict(step.arguments).get("who", "")) in logs
         }
-        self.loss_steps = {  # by FIFO channel
+        self.loss_steps = {  # by FIFO channel (sender, receiver): the step that loses its head
             tuple(value for _, value in step.arguments): number
             for number, step in enumerate(model.steps)
             if step.action == "lose" and len(step.arguments) == 2 and layout.policy.is_fifo
         }
+        # The steps that a greedy search takes as soon as they match.
         self.commuting_steps = {n for n, step in enumerate(model.steps) if self.commutes(step)}
 
     def commutes(self, step: Step) -> bool:
@@ -103,6 +108,7 @@ class StepSelector(Matcher):
     def next_lines(self, cursor: Cursor) -> list[tuple[str, LogLine]]:
         """Return each log's next line. Deliveries come first, which keeps channels short."""
         lines = [(node, line) for node in self.logs if (line := self.next_line(cursor, node))]
+        # An entry is (node, line), and "take" is a delivery. Ties go to the lowest line number.
         return sorted(lines, key=lambda entry: (entry[1].do != "take", entry[1].number))
 
     def matching(self, cursor: Cursor, numbers: Iterable[int]) -> Iterator[Match]:
@@ -199,6 +205,7 @@ class StepSelector(Matcher):
 
         If it is not, the node may only be waiting for another whose log is wrong.
         """
+        # "act" is an action that the node performs by itself, so no peer is to blame.
         if line.do == "act":
             return f"in the model, {node} cannot perform this action here", True
         reasons = []
@@ -208,6 +215,6 @@ class StepSelector(Matcher):
                 if attempt.node == node:
                     return attempt.reason, True
                 reasons.append(f"{attempt.node} logs another event first")
-            elif isinstance(attempt, str):
+            elif isinstance(attempt, str):  # why the step is disabled
                 reasons.append(attempt)
         return reasons[0] if reasons else "the peer's log has no matching event", False

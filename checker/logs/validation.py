@@ -206,6 +206,7 @@ def fits(variant: System, folder: Path) -> bool:
     """Return whether a short search matches every line of the logs."""
     search = partial(match_logs, folder, monotonic(), is_quick=True)
     try:
+        # `match_logs` returns (search, best match).
         return variant.builder().with_layout(search)[1].is_complete
     except ModelError:  # the assumption does not apply, such as losses over TCP
         return False
@@ -225,6 +226,7 @@ def validate_model(
     divergence = search.divergence
     if divergence is not None and explanation.mismatches:
         source = system.presenter.source_lines(model.steps[divergence.step], divergence.state)
+        # The divergence is always listed first among the mismatches.
         (node, line, reason), *rest = explanation.mismatches
         explanation = replace(
             explanation,
@@ -243,6 +245,7 @@ def validate_model(
             findings = check_properties(model, layout, explanation)
             ambiguous += sorted(findings.keys() - {*shown, *ambiguous, *undecided})
         findings = {name: finding for name, finding in findings.items() if name in shown}
+    # If a log ends with an exception and the model raises it too, append the step that raises.
     exception = search.exception
     if exception is not None:
         summary = exception.partition("\n")[0]
@@ -285,6 +288,7 @@ def match_logs(
     if is_quick:
         search.max_stalled_states = QUICK_FAULT_STATES if search.has_fault_model else QUICK_STATES
     search.deadline = deadline = start_time + BASE_TIMEOUT + size / MIN_BYTES_PER_SECOND
+    # Earlier builds of the model used up the time, so give up with an empty match.
     if monotonic() > deadline:
         return search, LogMatch(
             initial=0,
@@ -321,6 +325,7 @@ def check_properties(model: Model, layout: NodeLayout, explanation: LogMatch) ->
     for index in explanation.steps:
         step = model.steps[index]
         after = fire(model, step, state)
+        # A node step that changes the state shows that it was not quiescent, which saves a test.
         is_busy = is_network and step.kind.is_node_step and after != state
         monitor.observe(monitor.graph.node_of(state), is_busy)
         assert not isinstance(after, Disabled)
@@ -330,6 +335,7 @@ def check_properties(model: Model, layout: NodeLayout, explanation: LogMatch) ->
     last = monitor.graph.node_of(state)
     monitor.observe(last)
     monitor.finish(last)
+    # The finding of a reachability property is a goal that was reached, not a violation.
     return {
         prop.name: monitor.findings[prop.name]
         for prop in model.properties

@@ -19,8 +19,8 @@ class LogWriter:
 
     def __init__(self, path: Path, restart_line: bytes) -> None:
         """Open the log. If an earlier process wrote it, continue it with `restart_line`."""
-        self.main_path = path
-        self.run_numbers = count()
+        self.main_path = path  # the log that `close` ends, even after `begin_run`
+        self.run_numbers = count()  # names the subfolders of `begin_run`
         if path.is_file():
             if path.stat().st_size:  # else that process was killed before its first step
                 remove_ending(path)
@@ -67,6 +67,7 @@ def remove_ending(path: Path) -> None:
             last, newline, comments = text[offset:].partition(b"\n")
         if event.get("do") == "end" or (not newline and is_cut_off(last)):
             last = newline = b""
+        # Keep the comments after the last event, and end with a newline for the next append.
         tail = last + newline + comments
         file.seek(offset)
         file.write(tail if not tail or tail.endswith(b"\n") else tail + b"\n")

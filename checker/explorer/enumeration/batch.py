@@ -81,6 +81,7 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
             causes.append(
                 (finder.cause(config, trace.model, name, path, task.mutant is None), path.length)
             )
+    # If the protocol cannot run this scenario, the reason is the only warning.
     reason = config.why_not_applicable()
     warnings = result.warnings if reason is None else (reason,)
     failed = "; ".join(result.disagreements) if result.failure is None else str(result.failure)
@@ -127,6 +128,7 @@ class BatchSummary:
         self.scenarios += 1
         self.states += result.states
         self.violating += "violated" in result.required_verdicts
+        # "holds-within" means that the property held up to a bound, which proves nothing beyond it.
         self.undecided += bool({"unknown", "holds-within"} & {*result.required_verdicts})
         self.unfired += any("never fires" in warning for warning in result.warnings)
         if result.failed is not None:
@@ -151,7 +153,7 @@ class BatchSummary:
         return ExitCode.UNDECIDED if self.undecided or self.failed else ExitCode.HOLDS
 
     def ranked_causes(self) -> list[tuple[Cause, CauseGroup]]:
-        """Return the causes: required properties first, then by decreasing frequency."""
+        """Return the causes: required properties first, then most frequent, then shortest."""
         return sorted(
             self.causes.items(),
             key=lambda item: (

@@ -188,8 +188,9 @@ def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
             relations = [_pair_constraint(problem, i, j, match["how"]) for i, j in pairs]
             alternatives.append(z3.And(*kinds, *relations))
         return z3.Or(*alternatives)
+    # Z3's pseudo-Boolean constraints sum (formula, weight) pairs, so weight 1 counts them.
     literals = [(has_kind, 1) for _, has_kind in candidates]
-    if not literals:
+    if not literals:  # the count is 0
         return z3.BoolVal(number == 0 or match["least"] == "at most ")
     count = {"": z3.PbEq, "at least ": z3.PbGe, "at most ": z3.PbLe}[match["least"]]
     return count(literals, number)
@@ -274,6 +275,7 @@ def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRe
         if match["how"] == "is next to the leader":
             # A leader's parent is NONE.
             return problem.parents[b] != NONE and problem.parents[problem.parents[b]] == NONE
+        # A broker's branch is its subtree, including itself.
         return (len(problem.branch(b)) > 1) == (match["how"] == "has a child")
 
     return _any_moving_broker(problem, predicate)
@@ -321,6 +323,8 @@ def _client_position(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Bool
     def has_position(home: int) -> z3.BoolRef:
         if match["where"] == "the moving broker":
             return _any_moving_broker(problem, lambda b: b == home)
+        # `home` is the client's first broker. A leader has no parent, and a leaf is no one's
+        # parent.
         matches = (
             problem.parents[home] == NONE
             if match["where"] == "the leader"
@@ -352,6 +356,8 @@ def _clients_colocated(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Bo
         *(
             z3.And(at_p, at_s)
             for p, s in pairs
+            # `at_p` is true if the publisher starts at broker b; `at_s`, if the subscriber does at
+            # c.
             for b, at_p in p
             for c, at_s in s
             if (b == c) == same

@@ -41,6 +41,7 @@ def all_moves_fire(scenario: Scenario) -> bool:
     """Return whether some execution performs every scripted environment action (move) of the
     scenario. Its budgets of unscripted moves are ignored.
     """
+    # Only the links between brokers and those of clients enable moves, so messages are ignored.
     clients = [(client.name, client.at) for client in scenario.subscribers] + [
         (client.name, client.at) for client in scenario.publishers
     ]
@@ -99,6 +100,7 @@ def _apply_move(
             assert move.link is not None
             pair = link(*map(BrokerId, move.link))
             up = move.do == "link-up"
+            # `radio` lists the pairs in range. The move must change that list.
             if (pair in overlay.radio) == up:
                 return None
             others = tuple([edge for edge in overlay.radio if edge != pair])
@@ -125,6 +127,7 @@ def _apply_move(
                 for path in overlay.turning
             ):
                 return None
+            # The next hops from `b` to its old leader must be reversed, unless `b` is that leader.
             path = overlay.path_to_leader(b)
             turning = (*overlay.turning, *((path,) if len(path) > 1 else ()))
             return replace(
@@ -135,7 +138,7 @@ def _apply_move(
                 overlay = overlay.with_radio(tuple(o for o in overlay.radio if b not in o))
             for neighbour in overlay.neighbours(b):
                 overlay = overlay.without_link(b, neighbour)
-            if move.state == "volatile":
+            if move.state == "volatile":  # the broker forgets its parent
                 overlay = overlay.with_parent(b, None)
             return replace(
                 state,

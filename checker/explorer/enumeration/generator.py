@@ -73,7 +73,7 @@ def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool
 
 
 def overlays(brokers: int, components: int = 1, rooted: bool = True) -> Iterator[Parents]:
-    """Yield one forest of brokers per isomorphism class. `rooted` distinguishes the leaders.
+    """Yield one forest of brokers per isomorphism class. With `rooted`, leaders map to leaders.
 
     A forest gives each broker's parent by index, or NONE for a leader. The first `components`
     brokers are the leaders, one per tree.
@@ -91,6 +91,7 @@ def overlays(brokers: int, components: int = 1, rooted: bool = True) -> Iterator
     by_degrees: dict[tuple[int, ...], list[Any]] = {}  # overlays seen, by degree sequence
     for parents in _solutions(solver, parent):
         graph = overlay_graph(parents, rooted)
+        # Isomorphic graphs have equal degree sequences, so only those need the costly test.
         bucket = by_degrees.setdefault(tuple(sorted(degree for _, degree in graph.degree)), [])
         if not any(are_isomorphic(graph, other) for other in bucket):
             bucket.append(graph)
@@ -106,6 +107,7 @@ def heartbeat_overlays(brokers: int, components: int = 1) -> Iterator[tuple[Pare
     import networkx as nx  # slow to import, and seldom needed
 
     pairs = [*combinations(range(brokers), 2)]
+    # A spanning forest has `brokers - components` edges, so no smaller graph qualifies.
     for count in range(brokers - components, len(pairs) + 1):
         for radio in combinations(pairs, count):
             graph: Any = nx.Graph(radio)
@@ -236,6 +238,7 @@ class ScenarioEncoding:
         """Add the well-formedness, symmetry-breaking and `--where` constraints to the solver."""
         size = self.size
         solver = self.solver
+        # A subscriber chooses (broker, filter), and an event (publisher, filter).
         for f in range(size.filters):  # every filter is used
             solver.add(any_value([*self.subscribers, *self.events], field=1, equals=f))
         for p in range(size.publishers):  # every publisher has an event
@@ -258,6 +261,7 @@ class ScenarioEncoding:
                 for i, j, k in permutations(units, 3)
             )
         )
+        # Rule out an action that is disabled at first, unless another move can enable it.
         for k in range(size.moves):
             for action, literal in self.moves[k].items():
                 needed = self.precondition(k, action)
@@ -269,6 +273,7 @@ class ScenarioEncoding:
         """Return a necessary, but not sufficient, condition for move `k` to perform `action`.
 
         It requires an enabling move that is not ordered after `k`. None means that none is needed.
+        `x` is the action's subject and `y` its target; for a link, they are its two ends.
         """
         kind, x, y = action
 
@@ -294,6 +299,7 @@ class ScenarioEncoding:
                     )
                 )
             return None
+        # The kinds of move that change the forest of brokers.
         overlay = (LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
         # A link that does not exist initially must be created first.
         if kind == LINK_DOWN and self.parents[x] != y and self.parents[y] != x:
@@ -329,7 +335,10 @@ class ScenarioEncoding:
                 )
 
     def candidate(self, placement: Sequence[Any]) -> Candidate:
-        """Return a candidate with this placement of clients and events, and no moves."""
+        """Return a candidate with this placement of clients and events, and no moves.
+
+        `placement` lists the chosen values of the subscribers, then publishers, then events.
+        """
         first_publisher = self.size.subscribers
         first_event = first_publisher + self.size.publishers
         return Candidate(

@@ -200,8 +200,12 @@ Renaming = tuple[tuple[int, ...], ...]  # of brokers, subscribers, publishers, f
 
 
 def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
-    """Apply a renaming to the candidate's subscribers, publishers and events."""
+    """Apply a renaming to the candidate's subscribers, publishers and events.
+
+    Each part of the renaming maps an old index to a new one. A `topic` is a filter's index.
+    """
     brokers, subscribers, publishers, filters, events = renaming
+    # The zeros are placeholders: a renaming is a permutation, so all are overwritten.
     new_subscribers = [(0, 0)] * len(candidate.subscribers)
     new_publishers = [0] * len(candidate.publishers)
     new_events = [(0, 0)] * len(candidate.events)
@@ -246,6 +250,7 @@ def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool
     """
     moves = range(len(candidate.moves))
     order = sorted(candidate.before)
+    # The renaming of filters is skipped, because no move names a filter.
     for brokers, subscribers, publishers, _, events in symmetries:
         renamed = [
             renamed_action(move, brokers, subscribers, publishers) for move in candidate.moves
@@ -296,6 +301,7 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
         (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
         for e in range(candidate.size.events)
     ]
+    # The transitive reduction: the (earlier, later) pairs with no element between them.
     direct = [
         (i, j)
         for i, j in candidate.before

@@ -103,6 +103,7 @@ class InFlight:
 
     def channels(self, world: World) -> tuple[Channel, ...]:
         """Return the channels on which the message may be in flight."""
+        # A channel is (sender, receiver). Only a link between two brokers counts as failing.
         candidates = (
             [
                 channel
@@ -146,8 +147,10 @@ class InFlight:
         broken = broken_links(step, cast(Overlay, values[world.overlay]))
         if self.when.link is not None and link(*map(BrokerId, self.when.link)) not in broken:
             return memory
+        # The condition says that a link falls, but this step takes none down.
         if self.when.actions == LINK_BREAKING_ACTIONS and not broken:
             return memory
+        # The condition names the kind of message that this step must deliver.
         if self.when.kind is not None and (
             head is None or kind(cast(Message, head)) != self.when.kind
         ):
@@ -216,6 +219,7 @@ class SameTimestamp:
         have_met = any(
             (broker, first, t) in memory and (broker, second, t) in memory for t in numbers
         )
+        # With equal kinds, a single delivery would be paired with itself.
         return REACHED if have_met and first != second else memory
 
 
@@ -228,7 +232,7 @@ def broken_links(step: Step, overlay: Overlay) -> frozenset[tuple[str, str]]:
     match step.action:
         case "link-down":
             return frozenset({link(*map(BrokerId, arguments["link"].split("–")))})
-        case "migrate":
+        case "migrate":  # the broker leaves its parent, if it has one
             b = BrokerId(arguments["broker"])
             old = overlay.follows(b)
             return frozenset({link(b, old)} if old is not None and overlay.is_up(b, old) else ())
@@ -241,7 +245,7 @@ def broken_links(step: Step, overlay: Overlay) -> frozenset[tuple[str, str]]:
 def sequence_numbers(message: Message) -> tuple[tuple[str, int], ...]:
     """Return (subscriber, sequence number or else 0) for each subscriber in the message."""
     match message:
-        case Frame(_, inner):
+        case Frame(_, inner):  # a wrapper around another message
             return sequence_numbers(inner)
         case Bmig(children, others) | BmigOnce(children, others):
             return tuple((entry.subscriber, entry.t) for entry in (*children, *others))
@@ -249,7 +253,7 @@ def sequence_numbers(message: Message) -> tuple[tuple[str, int], ...]:
             return ((s, stamp.t),)
         case Turn(turned):
             return tuple((s, t) for s, t in turned)
-        case Pub(_, sent_for) | PubFor(_, sent_for):
+        case Pub(_, sent_for) | PubFor(_, sent_for):  # publications carry no sequence number
             return tuple((s, 0) for s in sent_for)
     subscriber = getattr(message, "subscriber", None)
     return () if subscriber is None else ((subscriber, getattr(message, "t", 0)),)
@@ -314,6 +318,7 @@ def parse_condition(text: str, world: World) -> Condition:
         _validate_names(world, text, {match["for"]: "subscriber"})
         return SameTimestamp((match["one"], match["other"]), match["for"])
     match = _FLIGHT.fullmatch(phrase)
+    # "In flight" needs a moment: a "when" clause, or the fall of the message's link.
     if match is None or not (match["when"] or match["falling"]):
         raise ReachConditionError(
             f"--reach {text!r}: cannot parse the condition; expected one of: {'; '.join(FORMS)}"
@@ -321,12 +326,14 @@ def parse_condition(text: str, world: World) -> Condition:
     when = (
         _parse_event(text, match["when"]) if match["when"] else StepPattern(LINK_BREAKING_ACTIONS)
     )
+    # The role that each name must have. "of" is the sender; "u" and "v" are the channel's ends.
     names = {
         match["of"]: "broker or client",
         match["for"]: "subscriber",
         match["u"]: "broker or client",
         match["v"]: "broker or client",
     }
+    # A step's argument is named after its role, except "to", which is a broker.
     names |= {value: "broker" if key == "to" else key for key, value in when.arguments}
     _validate_names(world, text, {**names, **dict.fromkeys(when.link or (), "broker")})
     channel = (match["u"], match["v"]) if match["u"] else None
@@ -428,6 +435,7 @@ def with_monitor(world: World, model: Model, goal: Condition) -> Model:
     )
 
     def idle(slot: Slot, value: Value) -> bool:
+        # The monitor's state must not keep the network from counting as quiescent.
         return slot == monitor_slot or model.idle(slot, value)
 
     return Model(
@@ -461,6 +469,7 @@ def _monitored_step(world: World, goal: Condition, monitor_slot: Slot, step: Ste
     def act(context: StepContext) -> Disabled | None:
         observed = {slot: context[slot] for slot in slots}
         observed |= {slot: context[slot][1:] for slot in consumed}
+        # Run the original step on its own slots only, then copy its effects.
         inner = StepContext(((slot, context[slot]) for slot in footprint.reads), context.head)
         disabled = step.act(inner)
         if disabled is not None:
@@ -470,6 +479,7 @@ def _monitored_step(world: World, goal: Condition, monitor_slot: Slot, step: Ste
         context[monitor_slot] = goal.advance(
             world, context[monitor_slot], step, context.head, observed
         )
+        # The channel is now also among the slots read, so write it back without its head.
         context.update({slot: observed[slot] for slot in consumed})
         return None
 

@@ -122,7 +122,11 @@ class InterleavingSearch:
     def search(
         self, solutions: int = 200, starts: int = 8, stop: Callable[[], bool] = lambda: False
     ) -> InterleavingResult:
-        """Try up to `solutions` orderings of `starts` random seed runs, or until `stop()`."""
+        """Try up to `solutions` orderings of `starts` random seed runs, or until `stop()`.
+
+        A seed run that meets the goal by chance is returned only if no ordering does, since Z3
+        looks for the fewest events.
+        """
         tried = replayed = 0
         fallback: RecordedRun | None = None  # the shortest seed run that already meets the goal
         for _ in range(starts):
@@ -142,6 +146,7 @@ class InterleavingSearch:
             tried += 1
             steps = tuple(reorderings.run.events[e].step for e in order)
             replay = self.execute(steps)
+            # Count the ordering as valid if all its steps were enabled.
             replayed += replay.steps[: len(steps)] == steps
             if replay.reached is not None:
                 return InterleavingResult(
@@ -151,7 +156,7 @@ class InterleavingSearch:
             common_length = sum(takewhile(bool, map(eq, replay.steps, steps)))
             self.block_prefix(reorderings, order[: common_length + 1])
             self.add_seed(replay)
-            self.runs.rotate(-1)
+            self.runs.rotate(-1)  # give the next seed a turn
         return InterleavingResult(
             steps=None if fallback is None else fallback.steps[: fallback.reached],
             solutions=tried,
@@ -180,7 +185,7 @@ class InterleavingSearch:
             index = next(planned, None)
             successor = None if index is None else fire(self.model, self.model.steps[index], state)
             if index is None or isinstance(successor, Disabled):
-                planned = iter(())
+                planned = iter(())  # abandon the rest of `steps`
                 chosen = self.random_step(state)
                 if chosen is None:
                     break
@@ -201,7 +206,8 @@ class InterleavingSearch:
     def random_step(self, state: State) -> tuple[int, State] | None:
         """Return a random enabled step and its successor state, if there is one.
 
-        The goal's trigger steps, other moves and protocol steps are equally likely as groups.
+        Three groups are equally likely: the steps that the goal's "when" clause names (triggers),
+        other moves of the environment, and protocol steps.
         """
         enabled: dict[str, list[tuple[int, State]]] = {"triggers": [], "moves": [], "protocol": []}
         for index, step in enumerate(self.model.steps):
@@ -232,6 +238,7 @@ class InterleavingSearch:
         number = len(run.events)
         footprint = footprint_in_state(self.model, self.model.steps[index], state)
         assert isinstance(footprint, Footprint)
+        # `takes` is the channel whose first message the step consumes, if any.
         taken = None
         if footprint.takes is not None and queues.get(footprint.takes):
             taken = queues[footprint.takes].pop(0)
@@ -280,6 +287,7 @@ class InterleavingSearch:
         included = [z3.Bool(f"in{e}", self.context) for e in range(n)]
         position = [z3.Int(f"at{e}", self.context) for e in range(n)]
         reorderings = Reorderings(run, solver, included, position)
+        # No two events share a position.
         if n > 1:
             solver.add(z3.Distinct(*position))
         solver.add(*(z3.And(variable >= 0, variable < n) for variable in position))
@@ -295,6 +303,7 @@ class InterleavingSearch:
 
     def happens_before(self, run: RecordedRun) -> Iterator[tuple[int, int]]:
         """Yield the event pairs whose order is fixed: send and receive, and dependent moves."""
+        # The event that performs each scripted move of the scenario, by the move's id.
         moves = {
             dict(self.model.steps[event.step].arguments).get("move"): e
             for e, event in enumerate(run.events)
@@ -327,6 +336,7 @@ class InterleavingSearch:
         initially, or that still is at the end.
         """
         _, _, included, position = reorderings
+        # There is no order of removals if a message stays in flight, or one event removes both.
         if (
             earlier.removed_by is None
             or later.removed_by is None
@@ -335,6 +345,7 @@ class InterleavingSearch:
             return
         # No reordering can swap initial messages, or those that one event sends.
         is_fixed = earlier.sent_by is None or earlier.sent_by == later.sent_by
+        # The formula: `earlier` is still sent first in the reordering.
         first = (
             z3.BoolVal(is_fixed, self.context)
             if earlier.sent_by is None or later.sent_by is None or is_fixed
@@ -375,6 +386,7 @@ class InterleavingSearch:
                         )
                     )
                     in_flight = z3.BoolVal(True, self.context)
+                    # Event `e` may itself drop the message, by taking its link down.
                     if candidate.removed_by is not None and candidate.removed_by != e:
                         in_flight = z3.Or(
                             z3.Not(included[candidate.removed_by]),
@@ -401,6 +413,7 @@ class InterleavingSearch:
         ]
         if step.action == "link-down":
             return all({*dict(step.arguments)["link"].split("–")} == {*ends} for ends in links)
+        # Any other step can break only a link of the broker that acts.
         return all(dict(step.arguments).get("broker") in ends for ends in links)
 
     def same_timestamp_formulas(
@@ -429,7 +442,7 @@ class InterleavingSearch:
                     for second, f in deliveries
                     if (first, second) == goal.kinds
                 )
-        if len(position) > 1:
+        if len(position) > 1:  # the formula: some two events are swapped
             yield z3.Or(
                 *(
                     position[e] > position[f]
@@ -446,6 +459,7 @@ class InterleavingSearch:
         if solver.check() != z3.sat:
             return None
         best = solver.model()
+        # Ask for a solution with fewer events than `best`, until there is none.
         while True:
             size = sum(
                 z3.is_true(best.eval(literal, model_completion=True)) for literal in included

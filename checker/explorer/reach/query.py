@@ -84,6 +84,8 @@ def reach(
         assert length == len(result.steps), "the last step must meet the goal"
         trace = witness_trace(config, model, result.steps, "z3", seed)
         return answer(REACHABLE, "found by Z3-guided search and replayed", trace)
+    # The monitor adds the invariant "reach", which is violated when the condition is met. A
+    # counterexample to it is therefore a witness.
     explored = auto.explore(
         with_monitor(world, model, goal), max_states=max_states, first=True, observe=observe
     )

@@ -169,6 +169,7 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
         groups = weight_groups(sampler.model, partial(draw_item, draw))
         group_weights: dict[Hashable, int] = {}
         if sampler.model.declares_quiescence:  # stored examples of scenarios draw all weights first
+            # A lone group keeps weight 1, since it competes with no other.
             kinds = dict.fromkeys(groups, 1)
             group_weights = (
                 {kind: draw_item(draw, WEIGHTS) for kind in kinds} if len(kinds) > 1 else kinds
@@ -180,12 +181,14 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
                 if groups[step] not in group_weights:
                     group_weights[groups[step]] = draw_item(draw, WEIGHTS)
             weights = [group_weights[groups[step]] for step, _ in choices]
+            # If every enabled step has weight 0, choose uniformly.
             return draw_weighted_index(draw, weights if any(weights) else [1] * len(choices))
 
         with interrupts.recording():
             # True until one of this round's properties fails.
             if sampler.pending >= properties:
                 return sampler.sample(choose, initial)
+            # Hypothesis is now shrinking that failure.
             shorter = sampler.execute(choose, properties, initial)
             sampler.record(shorter)
             return shorter

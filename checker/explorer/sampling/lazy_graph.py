@@ -60,12 +60,13 @@ class LazyGraph(StateSpace[StateNode]):
 
     def __init__(self, model: Model, measures: tuple[Measure, ...] = ()) -> None:
         super().__init__(model)
+        # Encodes states as rows, and caches the effects of steps on them.
         self.rows = MemoTables(model)
         self.measures = [memoize(measure.reads, measure.value) for measure in measures]
         self._memoized: dict[int, MemoizedFunction] = {}  # by id() of the predicate
         # By property index and changed slots: the predicates that read one of those slots.
         self._affected: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
-        self.nodes: dict[Row, StateNode] = {}
+        self.nodes: dict[Row, StateNode] = {}  # the cache of visited states
 
     def initial(self, index: int = 0) -> StateNode:
         """Return the node of an initial state, clearing the cache first if it is full."""
@@ -100,14 +101,16 @@ class LazyGraph(StateSpace[StateNode]):
             try:
                 transitions = list(self.rows.transitions(node.row, node.quiescent))
             except Exception as cause:
+                # Only an error in a handler is a finding about the model; others propagate as they
+                # are.
                 if not is_handler_failure(self.model, cause):
                     raise
                 raise HandlerRaised(self.rows.current_step, cause) from cause
-            # A row of None marks a step that a guard prunes.
+            # A row of None marks a step that is pruned by a guard, a condition on taking it.
             node.successors = [
                 (step, self.node(row)) for step, row in transitions if row is not None
             ]
-            if self.guarded:
+            if self.guarded:  # some step of the model has a guard
                 node.pruned = tuple(step for step, row in transitions if row is None)
         return node.successors
 
@@ -194,6 +197,7 @@ class LazyGraph(StateSpace[StateNode]):
         """
         if node.violations is None:
             violations = {}
+            # None also if the predecessor was never checked; then all predicates are evaluated.
             previous = None if predecessor is None else predecessor.violations
             changed = () if predecessor is None else changed_slots(predecessor.row, node.row)
             for i, prop in enumerate(self.model.properties):

@@ -44,7 +44,7 @@ class Monitor:
     def __init__(self, graph: LazyGraph) -> None:
         self.graph = graph
         self.length = -1  # steps so far; observing the initial state makes it 0
-        self.findings: dict[str, Finding] = {}
+        self.findings: dict[str, Finding] = {}  # by property name
         # The names of the properties that were checked in at least one state.
         self.evaluated: set[str] = set()
         # Each (premise, goal) pair of a `leads_to`, as a property of its own.
@@ -54,7 +54,7 @@ class Monitor:
             if prop.kind is PropertyKind.LEADS_TO
             for i in range(0, len(prop.predicates), 2)
         ]
-        # By instance: a state whose premise still awaits the goal.
+        # By index in `instances`: a state whose premise still awaits the goal.
         self.waiting: dict[int, StateNode] = {}
 
     def observe(self, node: StateNode, is_busy: bool = False) -> None:
@@ -78,16 +78,18 @@ class Monitor:
         graph = self.graph
         properties = graph.model.properties
         if all(prop.kind in INVARIANTS for prop in properties):
-            return set()
+            return set()  # `observe` has already checked these in every state
         # The steps that repeat forever in `last`, or None if the execution could still progress.
         cycle = () if graph.is_terminal(last) else final_cycle(graph, last)
         if cycle is None:
+            # An unfinished execution decides only the properties checked in its states.
             return {prop.name for prop in properties} - self.evaluated
         for prop in properties:
             if prop.kind in LIVENESS:
                 self.record_violation(prop, [last], cycle)
         for index, since in self.waiting.items():
             self.record_violation(self.instances[index], [since, last], cycle)
+        # A property about what recurs stays undecided while any step is still enabled.
         return {
             prop.name
             for prop in properties
@@ -103,10 +105,12 @@ class Monitor:
         recorded if the property holds on that execution.
         """
         stem = len(states) - 1
-        steps = [0] * stem + [*cycle]  # only the steps of the cycle matter
+        # The stem is the path before the cycle. Its steps do not matter, so 0 stands in for each.
+        steps = [0] * stem + [*cycle]
         states = states + states[-1:] * len(cycle)
+        # The last argument is the position at which the cycle starts, or None without a cycle.
         violations = find_violations(self.graph, prop, steps, states, stem if cycle else None)
-        # A string is the reason why there is no violation.
+        # A string is the reason why there is no violation. Of a list, the first is reported.
         if not isinstance(violations, str):
             self.findings.setdefault(prop.name, Finding(self.length, violations[0], cycle))
 
@@ -124,7 +128,8 @@ def final_cycle(graph: LazyGraph, node: StateNode) -> tuple[int, ...] | None:
             (s, target) for s, target in graph.successors(node) if graph.model.steps[s].kind.is_fair
         ]
     except HandlerRaised:
-        return None
+        return None  # a step that raises does not lead back
+    # A guard cut a fair step from the search. The real system could still take it and move on.
     if any(graph.model.steps[s].kind.is_fair for s in graph.pruned(node)):
         return None
     return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

@@ -50,6 +50,7 @@ class Run:
         self.failing_step: int | None = None  # a step whose handler raises in the last state
         self._first_visit: dict[StateNode, int] = {}  # position of each possible cycle start
         properties = enumerate(graph.model.properties)
+        # (index, property) for the liveness properties among those to check.
         self._liveness = [
             (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
         ]
@@ -70,6 +71,7 @@ class Run:
                 self.graph.choices(self.node) if self._is_admitted and not self.violations else []
             )
         except HandlerRaised as raised:
+            # EXCEPTION is the index of the built-in property no_exception. None means no cycle.
             if EXCEPTION in self.property_indices:
                 self.failing_step = raised.step
                 self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None
@@ -95,6 +97,7 @@ class Run:
     def counterexample(self, property_index: int) -> Counterexample:
         """Return this run as a counterexample to a property that it violates."""
         violation, loop = self.violations[property_index]
+        # A step that raises has no target state, so it is not yet in `steps`.
         last = () if self.failing_step is None else (self.failing_step,)
         return Counterexample(self.initial, (*self.steps, *last), loop, violation)
 
@@ -109,8 +112,10 @@ class Run:
         if not self._liveness or not node.is_budget_spent or self.violations:
             return
         first_visit = self._first_visit.setdefault(node, len(self.steps))
+        # The position at which the cycle starts, or None if this state is new.
         loop = first_visit if first_visit < len(self.steps) else None
         for index, prop in self._liveness:
+            # A `leads_to` can also fail without a cycle, if the run ends before its goal holds.
             if loop is not None or prop.kind is PropertyKind.LEADS_TO:
                 # Try the longest cycle through this state, and the shortest.
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
@@ -185,11 +190,13 @@ class Sampler:
         self.max_steps = max_steps
         self.seconds = seconds
         self.observe = observe
+        # Property names by index, including the built-in no_exception.
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
-        self.pending = set(self.names)  # the properties without a trace so far
+        self.pending = set(self.names)  # indices of the properties without a trace so far
         # With reachability goals alone, the whole budget goes into looking for exceptions.
         self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
-        self.counterexamples: dict[str, SampledCounterexample] = {}
+        self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
+        # The runs so far, their total number of steps, and the length of the longest.
         self.run_count = self.steps = self.max_depth = 0
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
@@ -239,6 +246,7 @@ class Sampler:
                 )
             )
             self._next_report = monotonic() + PROGRESS_INTERVAL
+        # `_guarded` calls its first argument, and turns any error into StopSampling.
         run = self._guarded(Run, self.graph, property_indices, initial)
         while len(run.steps) < self.max_steps and (choices := self._guarded(run.choices)):
             self._guarded(run.take, *choices[choose(choices)])
@@ -259,6 +267,7 @@ class Sampler:
             path = run.counterexample(property_index)
             previous = self.counterexamples.get(name)
             if previous is None or path.length < previous.counterexample.length:
+                # Keep the number of the run that first violated the property.
                 self.counterexamples[name] = SampledCounterexample(
                     path, self.run_count if previous is None else previous.example
                 )

@@ -44,10 +44,12 @@ def search_system(
     """
     options.validate()
     builder = system.builder()
+    # The protocol cannot run this scenario, so the result has no model and no verdicts.
     if system.why_not_applicable() is not None:
         return make_result(builder, options.strategy, None, {}, Stats(sampling=options))
     if options.database is not None:
         prepare_database(options.database)
+    # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
     result = builder.with_model(partial(search_model, builder, options, progress, monotonic()))
     if result.stats.interrupted or not result.traces or not options.compare:
         return result
@@ -88,6 +90,7 @@ def search_model(
         options,
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
     )
+    # Without measures there was nothing to maximize, so the report must not claim targets.
     options = options if sampler.measures else replace(options, targets=False)
     seconds = sampler.elapsed  # without shrinking
     verdicts = {}
@@ -108,6 +111,7 @@ def search_model(
         sampling=options,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
+    # For each trace, record the run that found it and its length before `shrink`.
     discoveries = {
         name: replace(result[name], discovery=Discovery(hit.example, hit.counterexample.length))
         for name, hit in sampler.counterexamples.items()
@@ -135,7 +139,7 @@ def run_strategy(sampler: Sampler, options: SamplingOptions, database: Path | No
             else:
                 import_hypothesis_guide().guided(sampler, options.seed, options.targets, database)
     except StopSampling:
-        pass
+        pass  # the normal end, or an error that is kept in `sampler.error`
     except KeyboardInterrupt:
         return True
     if sampler.error is not None:
@@ -162,5 +166,6 @@ def shortest_lengths(names: Collection[str], max_states: int, model: Model) -> d
     paths = {
         name: path_of(exploration.verdicts[name]) for name in shortest_traces(model, exploration)
     }
+    # A handler's exception has no entry among the verdicts.
     paths[NO_EXCEPTION] = failure_of(model, exploration)
     return {name: path.length for name, path in paths.items() if path is not None}

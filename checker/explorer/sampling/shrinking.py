@@ -36,7 +36,7 @@ def shrink(
     """
     try:
         shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget)
-    except _StopShrinking:
+    except _StopShrinking:  # the counterexample cannot be executed on this graph
         return counterexample
     try:
         while (
@@ -47,6 +47,7 @@ def shrink(
         ):
             pass
     except _StopShrinking:
+        # The passes ran out of budget. A network, unlike a scenario, then gets random edits.
         if not graph.model.declares_quiescence:
             with suppress(_StopShrinking):
                 shrinker.edit_randomly()
@@ -84,7 +85,8 @@ class _Shrinker:
     ) -> Run | None:
         """Execute `steps`, skipping disabled ones; return the run if it fails within `max_steps`.
 
-        With `settle`, continue with protocol steps afterwards.
+        `initial` is the index of the initial state. With `settle`, keep taking the first enabled
+        protocol step afterwards, since the violation may show only once messages are delivered.
         """
         run = Run(self.graph, (self.property_index,), initial)
         try:
@@ -183,6 +185,7 @@ class _Shrinker:
             for other in others:
                 if any(
                     self.accept_if_shorter([*best.steps[:position], other, *best.steps[rest:]])
+                    # Resuming at `position` inserts `other`; one step later, it substitutes it.
                     for rest in (position, position + 1)
                 ):
                     return True
@@ -190,6 +193,7 @@ class _Shrinker:
 
     def find_shortcut(self) -> bool:
         """Search breadth-first for a shorter suffix, from each position in reverse order."""
+        # A suffix of one step cannot be shortened, so begin with the last two.
         return any(
             self._shortcut_from(position) for position in range(len(self.best.steps) - 2, -1, -1)
         )
@@ -199,6 +203,7 @@ class _Shrinker:
         start = self.best.nodes[position]
         # The new suffix must be at least one step shorter than the current one.
         limit = len(self.best.steps) - position - 1
+        # For each state reached: its predecessor, and the step from there.
         parents: dict[StateNode, tuple[StateNode, int] | None] = {start: None}
         layer = [start]
         for _ in range(limit):
@@ -222,9 +227,10 @@ class _Shrinker:
         """Return whether `node`, a successor of `before`, violates the property or raises."""
         try:
             if self.property_index == EXCEPTION:
-                self.graph.successors(node)
+                self.graph.successors(node)  # raises HandlerRaised if a step from `node` fails
             return self.property_index in self.graph.violations(node, before)
         except (HandlerRaised, RebuildModel) as error:
+            # A state that needs a rebuilt model is not worth a restart, and counts as passing.
             return isinstance(error, HandlerRaised)
 
     def _successors(self, node: StateNode) -> list[tuple[int, StateNode]]:

@@ -44,6 +44,7 @@ def convert_routers(state: State, new_class: Callable[[Any], type]) -> State:
     """Return the state with each router copied to the class that `new_class` gives for its own."""
 
     def convert(value: Any) -> NodeState:
+        # Routers are frozen, so the fields are copied without calling the constructor.
         router: Any = object.__new__(new_class(type(value.node)))
         for item in fields(value.node):
             object.__setattr__(router, item.name, getattr(value.node, item.name))
@@ -66,4 +67,5 @@ def former_aodv_state(executed: TraceStep) -> State | None:
         return None
     if isinstance(after, Disabled):
         return None
+    # Restore the real classes, so that the state can be compared with the stored digest.
     return convert_routers(after, lambda kind: getattr(kind, "current_class", kind))

@@ -62,7 +62,11 @@ def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value
 
 
 def diff_values(old: Value, new: Value) -> Iterator[str]:
-    """Yield the differences between two values, recursing into the fields of dataclasses."""
+    """Yield the differences between two values, recursing into the fields of dataclasses.
+
+    A `NodeState` is a node with its links and crash flag. A `Snapshot` is the frozen state of a
+    node object, which is compared by attribute path.
+    """
     match old, new:
         case NodeState(), NodeState():
             if node_identity(old.node) != node_identity(new.node):
@@ -73,6 +77,7 @@ def diff_values(old: Value, new: Value) -> Iterator[str]:
                 yield "it is up again" if new.up else "it is down"
         case Snapshot(), Snapshot():
             yield from diff_paths(old.paths(), new.paths())
+        # The remaining budget is bookkeeping, so its changes are not shown.
         case NetworkBudget(), NetworkBudget():
             return
         case frozenset(), frozenset():
@@ -93,7 +98,10 @@ def diff_values(old: Value, new: Value) -> Iterator[str]:
 
 
 def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:
-    """Return whether `new` looks like `old` after FIFO operations, rather than a changed record."""
+    """Return whether `new` looks like `old` after FIFO operations, rather than a changed record.
+
+    It does if some end of `old` begins `new`, or if either is empty.
+    """
     return (
         any(is_same(old[-kept:], new[:kept]) for kept in range(1, min(len(old), len(new)) + 1))
         or not old

@@ -60,6 +60,7 @@ def display_violation(violation: Violation) -> Violation:
     """Return a copy of the violation for display. Never store it or compare it."""
     values = violation.values
     if violation.conjunct in _DISPLAY_TEXTS:  # a user's node may also be called "turn"
+        # The value "turn" of a built-in violation lists the steps of a cycle.
         values = tuple(
             ("cycle", merge_ticks(text)) if name == "turn" else (name, text)
             for name, text in values

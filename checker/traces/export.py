@@ -54,11 +54,13 @@ def format_step(trace: Trace, number: int) -> str:
     names = [spec.name for spec in trace.model.layout.slots]
     if number == 0:
         lines = ["   0  initial state"]
+        # Empty tuples, such as channels without messages, are left out.
         values = [item for item in zip(names, trace.vectors[0], strict=True) if item[1] != ()]
     else:
         step = trace.steps[number - 1]
         values = []
         lines = [*presenter.step_lines(step)]
+        # A step that raised has changed nothing, so show the slots that it read.
         if step.error is not None:
             lines += trace.conclusion()
             values = [
@@ -128,6 +130,7 @@ def mermaid(trace: Trace) -> str:
     lines = [
         f"participant {ids[n]}" + (f" as {escape_mermaid(n)}" if ids[n] != n else "") for n in names
     ]
+    # A note over the first and the last lifeline spans them all.
     everyone = f"{ids[names[0]]},{ids[names[-1]]}"
     for step in trace.merged_steps:
         # A merged step stands for `count` ticks, so this is the position before the first.
@@ -150,6 +153,7 @@ def mermaid(trace: Trace) -> str:
                 lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
     if trace.loop_start is not None:
         lines.append("end")
+    # Messages that still wait behind a partition at the end get an open arrow.
     for message in (message for message in messages if message.fate == HELD):
         text = escape_mermaid(f"{presenter.format_message(message.payload)} {FATE_TEXTS[HELD]}")
         lines.append(f"{ids[message.sender]}--){ids[message.receiver]}: {text}")
@@ -166,6 +170,8 @@ def mermaid_arrow(step: TraceStep, payload: Any, ids: dict[str, str]) -> str:
     """Return the arrow for a step that takes `payload` off a link. `ids` names the lifelines."""
     source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
     fate = fates.input_fate(step)
+    # "-x" is a crossed arrow. An action without an arrow hands a message back to its sender, so its
+    # "from" and "to" are the reverse of the message's direction.
     arrow = MERMAID_ARROWS.get(step.action) if fate == DELIVERED else "-x"
     suffix = f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step)
     link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
@@ -182,6 +188,7 @@ def escape_mermaid(text: str) -> str:
 def actors(step: TraceStep) -> list[str]:
     """Return the one or two nodes that a step concerns; none if it concerns all."""
     arguments = step.arguments
+    # A link is written "u–v". A broken connection has its ends in "a" and "b".
     if "link" in arguments:
         return arguments["link"].split("–")
     if step.action in ("disconnect", "connection timeout") and "a" in arguments:
@@ -217,6 +224,7 @@ def itf(trace: Trace) -> str:
         "states": states,
     }
     if trace.loop_start is not None:
+        # The omitted state's action is kept as "back": the step that closes the cycle.
         states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]
         data["loop"] = trace.loop_start
     return encode_line(data)
@@ -235,6 +243,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
         return ""  # ITF has no null, and None usually stands for a missing name
     if isinstance(value, int):
         return {"#bigint": str(int(value))}
+    # A Snapshot is a frozen node object, and a Packet a frozen copy of a mutable message.
     if isinstance(value, Snapshot):
         return itf_node(value, presenter)
     if isinstance(value, Packet):
@@ -243,6 +252,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
         return {"#map": [itf_value(entry, presenter) for entry in value.items()]}
     if isinstance(value, frozenset | set):
         return {"#set": [itf_value(item, presenter) for item in sorted(value, key=repr)]}
+    # A message of a published protocol is tagged with its kind, such as "SUB".
     if message_kind(value):
         return {
             "kind": message_kind(value),
@@ -253,6 +263,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
             },
         }
     if isinstance(value, ClockedState):  # a map, because an ITF list has items of one type
+        # A clock is (timer, earliest, latest). `with_clocks()` is the node without any.
         clocks = itf_value({name: due for name, *due in value.clocks}, presenter)
         return itf_value(value.with_clocks(), presenter) | {"clocks": clocks}
     if is_dataclass(value) and not isinstance(value, type):
@@ -274,6 +285,7 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
     plain = {name: itf_value(v, presenter) for name, v in values.items() if is_plain_data(v)}
     record = {}
     for path, text in node.paths().items():
+        # The first prefix of a path such as "a[1].b" is its attribute, "a".
         attribute = prefixes(path)[0]
         if attribute in plain:
             record[attribute] = plain[attribute]
@@ -283,7 +295,10 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
 
 
 def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:
-    """Return whether a value consists of scalars, containers and dataclasses, without a cycle."""
+    """Return whether a value consists of scalars, containers and dataclasses, without a cycle.
+
+    `ancestors` holds the addresses of the enclosing values; meeting one again is a cycle.
+    """
     if isinstance(value, dict):
         parts = [*value, *value.values()]
     elif isinstance(value, tuple | list | deque | set | frozenset):

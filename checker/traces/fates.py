@@ -101,7 +101,11 @@ class ExecutedStep(Protocol):
 
 
 def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
-    """Return the messages that a step sends, with their fates, as `replay --json` prints them."""
+    """Return the messages that a step sends, with their fates, as `replay --json` prints them.
+
+    "ended" is the step in which a message left its channel, and "back" the step in which its sender
+    got it back. Either is None if that never happened.
+    """
     return [
         {
             "from": message.sender,
@@ -152,6 +156,7 @@ def track_messages(
                 ]
                 # `number` is that of the tcp connection; None is a plain link.
                 if number is None:
+                    # Equal messages cannot be told apart, so take the oldest.
                     message = candidates[0]
                     message.fate = DROPPED
                     if (u, v) not in slots.returns.values() and is_returnable(message):
@@ -184,7 +189,11 @@ def track_messages(
 def queue_changes(
     slots: LinkSlots, executed: ExecutedStep
 ) -> Iterator[tuple[QueueKey, list[Any], list[Any]]]:
-    """Yield each queue with the messages that a step removes, other than its input, and adds."""
+    """Yield each queue with the messages that a step removes, other than its input, and adds.
+
+    The items are (queue, removed, added). A queue is (sender, receiver, tcp connection number or
+    None). The input is the message that the step delivers or loses.
+    """
     before, after = slots.queues(executed.before), slots.queues(executed.after)
     source = slots.source_queue(executed.step, executed.before)
     for key in after | before:
@@ -202,6 +211,7 @@ def discarded_sends(slots: LinkSlots, executed: ExecutedStep) -> Iterator[tuple[
     if slots.live or model_tick(executed.model):
         for node, event, arguments in executed.events:
             if event == "discarded":
+                # The event's arguments are the receiver and the message.
                 yield node, arguments[0], arguments[1]
 
 
@@ -234,7 +244,10 @@ def multiset_difference(items: Sequence[Any], subtracted: Sequence[Any]) -> Iter
 def consume_message(
     slots: LinkSlots, executed: ExecutedStep, in_flight: Sequence[TrackedMessage]
 ) -> TrackedMessage | None:
-    """Return the message that the step delivers or loses, and record its fate."""
+    """Return the message that the step delivers or loses, and record its fate.
+
+    It is the oldest match in `in_flight`. The result is None if the step takes nothing off a link.
+    """
     if (key := slots.source_queue(executed.step, executed.before)) is None:
         return None
     message = next((m for m in in_flight if m.matches(key, executed.consumed)), None)
@@ -259,6 +272,7 @@ def first_unreturned(
     """Return the first message with this channel, payload and fate that is not back yet."""
     for message in messages:
         same = (message.sender, message.receiver) == channel
+        # A returned message may have lost its link-layer frame; `content` is without it.
         same &= is_same(payload, message.payload) or is_same(payload, message.content)
         if same and message.fate == fate and message.returned_at is None:
             return message

@@ -32,6 +32,7 @@ def fault_headline(step: TraceStep) -> str | None:
             clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
             return f"time advances by {format_seconds(step.count * tick_seconds(step.step))}{clock}"
         case "partition", {"a": a, "b": b}:
+            # Each side is a comma-separated list of nodes; several are shown as a set.
             a, b = (
                 f"{{{group.replace(',', ', ')}}}" if "," in group else group for group in (a, b)
             )
@@ -40,12 +41,14 @@ def fault_headline(step: TraceStep) -> str | None:
             return f"a partition separates {a} from {b}"
         case "heal", _:
             before, after = map(LinkSlots.of(step.model).blocked, (step.before, step.after))
+            # `before` and `after` list the blocked directions. With none, nothing has healed.
             if not before:
                 return None
             if not after:
                 return "the partition heals"
             return f"the partition heals; another still blocks {', '.join(map('→'.join, after))}"
         case "disconnect", {"a": a, "b": b}:
+            # Only a model with tcp has `live` slots.
             noun = "connection" if LinkSlots.of(step.model).live else "link"
             return f"the {noun} between {a} and {b} breaks"
         case "connection timeout", {"a": a, "b": b}:
@@ -53,6 +56,8 @@ def fault_headline(step: TraceStep) -> str | None:
         case "notice", {"node": node, "of": peer, "connection": number}:
             return f"{node} detects that its connection {number} to {peer} has ended"
         case "relink", {"node": node}:
+            # The node's requests to open or close links take effect. Each handler call in `events`
+            # is (node, handler, arguments), and its first argument is the peer.
             dials = " and ".join(
                 f"{DIAL_VERBS[event]} {arguments[0]}"
                 for name, event, arguments in step.events
@@ -130,8 +135,8 @@ def request_changes(slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
     """Return when each timer of a node fires, in timed mode."""
     if (tick := model_tick(model)) is None:
-        # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
         return {}
+    # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
     return {
         name: f"due in {format_microseconds(earliest * tick, latest * tick)}"
         if latest
@@ -142,11 +147,13 @@ def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
 
 def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield the timers that a step starts, restarts or cancels, in timed mode."""
+    # A tick counts every timer down, which is not worth listing.
     if tick_seconds(step.step):
         return
     for spec, old, new in zip(step.model.layout.slots, step.before, step.after, strict=True):
         if isinstance(old, NodeState) and isinstance(new, NodeState):
             before, after = timer_deadlines(step.model, old), timer_deadlines(step.model, new)
+            # The timer that fires disappears too, but is not cancelled.
             fired = step.consumed if step.action == "timeout" else None
             for name in before | after:
                 if name in after and before.get(name) != after[name]:

@@ -34,7 +34,7 @@ class TraceFolder:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.written: dict[Path, Trace] = {}
+        self.written: dict[Path, Trace] = {}  # the traces saved so far, by file
 
     def save(self, trace: Trace, stem: str) -> Path:
         """Write the trace and return its path. Raises FileError."""
@@ -56,6 +56,7 @@ class TraceFolder:
             old, new = read_header(read_text(str(path))), read_header(text)
         except FileError:
             return False
+        # Never overwrite a file that is no trace, or that a newer release wrote.
         if "format" not in old or newer_version_problem(old["format"], old.get("version")):
             return False
         return all(old[key] == new.get(key) for key in IDENTITY if key in old)

@@ -101,6 +101,7 @@ class LinkSlots:
         match dict(step.arguments):
             case {"from": u, "to": v, "connection": number}:
                 return u, v, int(number)
+            # A step that names no connection uses the live one. Without tcp, that is None.
             case {"from": u, "to": v}:
                 return u, v, self.live_numbers(before).get((u, v))
         return None

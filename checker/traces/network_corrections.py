@@ -20,8 +20,11 @@ def had_label(step: Step, recorded: RecordedStep) -> bool:
     Moves used to share labels, and sets in a message were printed in hash order. That order also
     numbered the alternatives (`way`) of a handler that iterates over a set.
     """
+    # The suffix and the "move" argument, which now tell moves apart, may be absent from an old
+    # label.
     if step.action.removesuffix(MOVE_SUFFIX) != recorded.kind:
         return False
+    # Sorting the characters of a text makes the order of a set's items irrelevant.
     current, stored = (
         {
             key: sorted(text) if "frozenset(" in text else text
@@ -44,12 +47,14 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
         return
     step = executed.step
     state = list(executed.after)
+    # Run the step again to see what it sent, by slot, before that was merged into queues.
     context = step_input(step, executed.before)
     step.act(context)
     # Link requests used to be appended to their queue as they came, without merging.
     for slot, spec in enumerate(executed.model.layout.slots):
         if spec.append is enqueue:
             queue: Any = executed.before[slot]
+            # A "relink" step that changed this queue has served its first request.
             if step.action == "relink" and context.get(slot, queue) != queue:
                 queue = queue[1:]
             state[slot] = (*queue, *context.sent.get(slot, ()))
@@ -59,6 +64,7 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     )
     # Function moves used to leave the budget unchanged.
     if step.cost is not None:
+        # A cost is (the budget's slot, the function that charges it).
         budget, _ = step.cost
         state[budget] = executed.before[budget]
         yield tuple(state), "a function move counts against `moves` and `at_most`"

@@ -76,6 +76,7 @@ class NetworkRecording(Recording):
 
         They cached it by equality, so `(False,)` seen after `(0,)` got the text of `(0,)`.
         """
+        # The flag keeps a plain int or str apart from equal values of other types, such as True.
         key = type(value) in (int, str), value
         try:
             if key not in self.text_cache:
@@ -100,7 +101,12 @@ def exact_digest(state: State) -> str:
 
 
 def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
-    """Return the file's text. `inputs` are the header fields that identify the network."""
+    """Return the file's text. `inputs` are the header fields that identify the network.
+
+    "breach" is the violation, and "loop" the number of steps before the cycle. "initial" and
+    "digest" are the index and hash of the initial state. Each later line is a step, with the hash
+    of the state after it.
+    """
     violation = trace.violation or Violation("")
     header = {
         "format": NETWORK_TRACE,

@@ -17,6 +17,7 @@ def prefixes(path: str) -> list[str]:
     enclosing = []
     depth = 0  # of brackets; TOKEN skips those inside quotes
     for token in TOKEN.finditer(path):
+        # `token[0]` is the matched text. At offset 0 there is no enclosing value yet.
         if token[0] in ("[", ".") and not depth and token.start():
             enclosing.append(path[: token.start()])
         if token[0] == "[":
@@ -28,6 +29,7 @@ def prefixes(path: str) -> list[str]:
 
 def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
     """Yield the differences between two states of a class node, each given as text by path."""
+    # The caller found the states different, so they differ in what the texts do not show.
     if old == new:
         yield "changes only in the order, sharing or types of its values"
     for path, text in new.items():
@@ -62,6 +64,7 @@ def format_replacement(old: str, new: str) -> str:
     """Return "old → new". Long values are cut to the place where they begin to differ."""
     is_long = max(len(old), len(new)) > MAX_VALUE
     common = sum(takewhile(bool, map(str.__eq__, old, new)))  # the length of the common prefix
+    # A quarter of the excerpt shows the text before the difference, as context.
     start = max(0, common - MAX_VALUE // 4) if is_long else 0
     return f"{excerpt(old, start)} → {excerpt(new, start)}"
 

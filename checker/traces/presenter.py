@@ -87,6 +87,7 @@ class NodePresenter(Presenter):
         node = arguments.get("to") or arguments.get("node")
         if (call.name, call.event) != (node, EVENTS.get(step.action)):
             return None  # a monitor or a synchronous receiver raised
+        # The first argument of `receive` is the sender. Another sender means another message.
         if call.event == "receive" and call.arguments[0] != arguments["from"]:
             return None
         # The handler's last argument is the message, timer or action. For frozen nodes without
@@ -104,6 +105,7 @@ class NodePresenter(Presenter):
         context = step_input(step, before)
         # A fairness class is (action, arguments, message or timer).
         fairness_key: Any = step.fairness_class and step.fairness_class(context)
+        # If the key names no input, use the head of the queue from which the step takes.
         if fairness_key is None or fairness_key[2] is None:
             return payload(context.head)
         # A `FlippedName` is a timer's name, marked for fairness only.
@@ -116,6 +118,8 @@ class NodePresenter(Presenter):
 
     def headline(self, step: TraceStep) -> str:
         """Return the step as a sentence, such as "b receives PING from a"."""
+        # Steps compiled from a network have a fairness class, except the tick. Only their
+        # action names have a fixed meaning.
         if (step.step.fairness_class or is_tick(step.step)) and (
             text := fault_text.fault_headline(step)
         ):
@@ -168,6 +172,8 @@ class NodePresenter(Presenter):
         # Ignore the countdowns that messages carry in timed mode.
         if type(old) is tuple and type(new) is tuple:
             old, new = tuple(map(payload, old)), tuple(map(payload, new))
+        # Drop the consumed message from `old`. It is the head of the slot that the step `takes`
+        # from; any other delivery may remove it from any position.
         if isinstance(old, tuple) and (slot == step.step.footprint.takes or is_taken):
             position = 0 if slot == step.step.footprint.takes else index_of(old, step.consumed)
             old = old[:position] + old[position + 1 :]
@@ -175,6 +181,7 @@ class NodePresenter(Presenter):
             return iter(())
         name = spec.name.strip("()")
         show = self.format_message if is_channel else display_value
+        # This slot queues a node's requests to open or close links.
         if spec.name.startswith("(links of "):
             return fault_text.request_changes(name, old, new)
         # Only a slot whose append function is `extend` keeps FIFO order.
@@ -190,6 +197,7 @@ class NodePresenter(Presenter):
         """Format one state variable in full: a node, the remaining budget or a channel."""
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
+            # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.
             timers = [
                 f"timer {name}: {fault_text.format_ticks(*due)}"
                 for name, *due in value.clocks
@@ -224,6 +232,7 @@ class NodePresenter(Presenter):
             return super().explain(trace)
         initial = trace.vectors[0]
         names = [spec.name for spec in trace.model.layout.slots]
+        # A hand-written transition system has no nodes, so all its slots are shown.
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
         lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
         lines += [f"{INDENT}{name} = {display_value(value)}" for name, value in values.items()]

@@ -27,6 +27,8 @@ def message_data(message: Any) -> Any:
 
 
 def is_published_node(value: object) -> bool:
+    """Return whether the value is a broker, subscriber or publisher of a published protocol."""
+    # Test the module's name first, so that other models never import it.
     if all(base.__module__ != "roamcheck.spec.state" for base in type(value).__mro__):
         return False
     from roamcheck.spec.state import Broker, Publisher, Subscriber

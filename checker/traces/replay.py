@@ -64,13 +64,18 @@ def build_trace(
     engine: str,
     seed: int | None = None,
 ) -> Trace:
-    """Execute `path` and, given a `property`, confirm the violation. Raises ReplayMismatch."""
+    """Execute `path` and, given a `property`, confirm the violation. Raises ReplayMismatch.
+
+    `engine` and `seed` record how the path was found. Only a `Counterexample` can have a cycle or
+    an expected violation.
+    """
     state = model.initial_states[path.initial]
     steps = []
     for number, index in enumerate(path.steps, 1):
         step = execute_step(system.presenter, model, number, index, state)
         if isinstance(step, Disabled):
             reason = f"step {number}, {model.steps[index]}, cannot fire; unmet guard: {step.guard}"
+            # The second argument is the number of steps that did replay.
             raise ReplayMismatch(reason, number - 1)
         steps.append(step)
         state = step.after
@@ -90,6 +95,8 @@ def with_violation(trace: Trace, name: str, loop: int | None, expected: Violatio
     """
     prop = next((prop for prop in trace.model.properties if prop.name == name), None)
     error = trace.steps[-1].error if trace.steps else None
+    # A string is the reason why there is no violation. NO_EXCEPTION is the built-in property that
+    # no handler raises; only a trace's last step can.
     violations: list[Violation] | str
     if name == NO_EXCEPTION and error is not None:
         violations = [Violation(summarize(error))]
@@ -136,6 +143,7 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
             "no step replays: the initial state differs from the recorded one; the model or the"
             " header has changed"
         )
+    # `replay_steps` adds a warning here if a later bug fix has changed a recorded step.
     corrections: list[str] = []
     try:
         steps = replay_steps(system.presenter, model, recording, corrections)
@@ -189,6 +197,7 @@ def replay_steps(
             continue  # it served a request that is now dropped
         if isinstance(step, Disabled):
             raise mismatch(f"{recorded} cannot fire; unmet guard: {step.guard}")
+        # A trace of an exception must raise in its last step, and nowhere else.
         should_raise = header.property == NO_EXCEPTION and recorded.number == header.length
         if step.error is not None and not should_raise:
             raise mismatch(f"{recorded} raises {summarize(step.error)}")
@@ -245,6 +254,7 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
     except Exception as error:
         if not is_handler_failure(model, error):
             raise
+        # A step whose handler raises counts as disabled here.
         return f"it does not raise {summarize(error)}"
     # A tick that changes nothing is not offered. Each text states the condition that is unmet.
     if is_tick(step) and after == state:
@@ -272,6 +282,7 @@ def refined(model: Model, step: Step) -> list[Step]:
     """Return the steps that replace one in a later build of its model, whose tick may be finer."""
     if not is_tick(step):
         return [step]
+    # Search from the end for the model's tick, and repeat it to cover the same time.
     tick = next(filter(is_tick, reversed(model.steps)))
     return [tick] * round(tick_seconds(step) / tick_seconds(tick))
 
@@ -302,6 +313,7 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
         ]
 
     def effect(step: TraceStep) -> tuple[object, ...]:
+        # The candidate steps have no elapsed time, so it is left out of the comparison.
         headline = str(replace(step, time=None))
         return headline, step.error and summarize(step.error), content(step.after)
 

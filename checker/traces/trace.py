@@ -97,7 +97,9 @@ class TraceStep:
     def __str__(self) -> str:
         if self.error is None:
             return self.presenter.headline(self)
+        # The summary is "Type: message"; keep the type.
         raises = f"raises {summarize(self.error).partition(':')[0]}"
+        # A headline needs the step's input. Without it, name the call or step that raised.
         if self.consumed is not None:
             return f"{self.presenter.headline(self)} and {raises}"
         return f"{self.error.call if isinstance(self.error, HandlerError) else self.step} {raises}"
@@ -190,7 +192,12 @@ class Trace:
 
     @builtins.property
     def displayed_violation(self) -> Violation | None:
-        """The violation, in words that cannot be read as a success."""
+        """The violation, in words that cannot be read as a success.
+
+        A stored violation usually states the condition that should have held, so it gets the prefix
+        "not true". A witness, an exception and a text that already describes a failure need none. A
+        lasso gets the reason why its cycle violates the property.
+        """
         if self.violation is None:
             return None
         shown = display_violation(self.violation)

@@ -37,7 +37,9 @@ class StateSpace(ABC, Generic[S]):
     def __init__(self, model: Model) -> None:
         self.model = model
         self.fairness = Fairness(model)
+        # Caches `fairness_class`: (state, step index) → the obligation that the step discharges.
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
+        # The indices of the steps that have guards; only those can be pruned.
         self.guarded = [index for index, step in enumerate(model.steps) if step.guards]
 
     @abstractmethod
@@ -56,6 +58,7 @@ class StateSpace(ABC, Generic[S]):
                 if isinstance(fire(self.model, self.model.steps[index], self.state(node)), Pruned):
                     steps.append(index)
             except Exception as error:
+                # A step whose handler raises is already in `enabled`.
                 if not is_handler_failure(self.model, error):
                     raise
         return steps
@@ -79,6 +82,7 @@ class StateSpace(ABC, Generic[S]):
         """Return whether the protocol has nothing to do here; the environment still may."""
         if self.model.declares_quiescence:
             return self.model.quiescent(self.state(node))
+        # Without the model's own definition: no step of a node may change the state.
         node_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_node_step)
         return all(self.is_self_loop(node, step) for step in node_steps)
 
@@ -113,6 +117,7 @@ class StateSpace(ABC, Generic[S]):
         `node` is the state and `index` the step. Steps that share an obligation get the same
         number. If a handler raises while it is computed, the step is its own class.
         """
+        # Only a `dynamic` step's class depends on the state, such as on the message it delivers.
         if index not in self.fairness.dynamic:
             return self.fairness.static[index]
         if (node, index) not in self.fairness_classes:
@@ -133,6 +138,11 @@ class ReferenceSpace(StateSpace[State]):
         return node
 
     def enabled(self, node: State) -> Iterable[int]:
+        """Yield the indices of the steps that can be taken in the state `node`.
+
+        A step whose handler raises counts, because taking it exposes the error. A step with
+        `needs_effect` counts only if it changes the state.
+        """
         for index, step in enumerate(self.model.steps):
             try:
                 after = fire(self.model, step, node)
@@ -195,9 +205,12 @@ def finite_violations(
     ) and not space.may_stay(last):
         return "the execution cannot end in the last state: a move or a fair step remains"
     if kind is PropertyKind.LEADS_TO:
+        # The execution stays in its last state forever.
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
         return [Violation("the run ends here", describes_failure=True)] if unmet else []
     violations = space.failing(prop, last)
+    # Here a "violation" reports an observed value that must stop changing, so the last step must
+    # change it.
     if kind is PropertyKind.STABILIZATION and (
         len(states) < 2 or space.failing(prop, states[-2]) == violations
     ):
@@ -219,6 +232,8 @@ def lasso_violations(
             is_violated = any(space.failing(prop, state) for state in states[loop:])
         case PropertyKind.LEADS_TO:
             is_violated = has_unmet_premise(space, prop, states, loop)
+        # The cycle counts only if it needs no help from the environment, and is more than idling in
+        # states where the execution may end.
         case PropertyKind.TERMINATION | PropertyKind.RUN:
             if not all(space.fairness.is_internal[step] for step in steps[loop:]):
                 return (
@@ -241,6 +256,7 @@ def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S],
 
     The execution stays in `states[loop:]` forever.
     """
+    # The predicates alternate: premise, goal. `evaluate` returns None if one is true.
     for premise, goal in zip(prop.predicates[::2], prop.predicates[1::2], strict=True):
         start = len(states)  # of the longest suffix in which the goal never holds
         while start and space.evaluate(goal, states[start - 1]) is not None:

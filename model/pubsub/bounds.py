@@ -27,7 +27,11 @@ def has_ring(scenario: Scenario) -> bool:
 
 
 def possible_links(scenario: Scenario) -> dict[BrokerId, tuple[BrokerId, ...]]:
-    """Return the brokers to which each broker may ever be linked, in the scenario's order."""
+    """Return the brokers to which each broker may ever be linked, in the scenario's order.
+
+    These are its initial links, its radio links if the overlay uses heartbeats, and the targets of
+    listed moves. An unscripted (`free`) migration or merge can link any two brokers.
+    """
     pairs = {(u, v) for u, v in scenario.links}
     if scenario.overlay is not None:
         pairs |= {*scenario.overlay.radio}
@@ -48,7 +52,11 @@ def possible_links(scenario: Scenario) -> dict[BrokerId, tuple[BrokerId, ...]]:
 
 
 def possible_visitors(scenario: Scenario) -> dict[BrokerId, tuple[Client, ...]]:
-    """Return the clients that may ever attach to each broker, in the scenario's order."""
+    """Return the clients that may ever attach to each broker, in the scenario's order.
+
+    These are its initial clients and those that a listed move attaches. With unscripted (`free`)
+    client moves, every subscriber can reach every broker; publishers make no such moves.
+    """
     attachments = {(s.name, s.at) for s in scenario.subscribers}
     attachments |= {(p.name, p.at) for p in scenario.publishers}
     attachments |= {

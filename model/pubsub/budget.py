@@ -67,6 +67,7 @@ class MoveCost:
         A cost with neither `move` nor `free_budget` is the second half of a free client move: a
         subscriber that has detached (is "roaming") attaches again at no charge.
         """
+        # A reason states the unmet condition. It is `permanent` if no later state can meet it.
         if self.move:
             if self.move in budget.fired:
                 return Disabled(f"{self.move} has not fired yet", permanent=True)
@@ -113,6 +114,7 @@ def free_budget(scenario: Scenario) -> tuple[tuple[str, int], ...]:
     granted = {name: getattr(scenario.free, name.replace("-", "_")) for name in FREE_BUDGETS}
     granted["publish"] = min(granted["publish"], events)
     if scenario.overlay is not None:
+        # A heartbeat overlay also limits lost and delayed heartbeats, and optionally its rounds.
         rules = scenario.overlay
         granted |= zip(HEARTBEAT_BUDGETS, (rules.lost, rules.late), strict=True)
         granted[PERIODS] = rules.periods or 0

@@ -93,10 +93,13 @@ def action_steps(
     world without brokers models only the overlay (the broker topology, in the slot GROUND).
     """
     if move.max_change is None:
+        # The action is never enabled, so its effect in any state is the reason why.
         disabled = Disabled(str(move.effect(world.initial_overlay)), permanent=True)
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
     if not world.broker:
         return iter([overlay_only_step(world, move, cost, when_quiescent, kind)])
+    # A protocol step `serves` the overlay: it is fair and works off the overlay's pending work. A
+    # client's move may involve any broker to which that client can attach.
     branches = world.factory.change_steps(
         move.action,
         move.arguments,
@@ -133,6 +136,7 @@ def overlay_only_step(
         return None
 
     slot_cost = None if cost is None else (world.slot[BUDGET], cost)
+    # `serves` names the slot whose pending work a protocol step performs.
     serves = ground if kind is StepKind.PROTOCOL else None
     footprint = Footprint(reads=(ground,))
     return Step(
@@ -174,6 +178,7 @@ def doubt(world: World, channel: Channel) -> Iterator[Step]:
         if slots[u].linked(z):
             yield Disabled(f"{u} has lost its link to {z}")
             return
+        # `head` is the message in doubt. u's handler gets it back as if z had never seen it.
         execution = StepExecution(world, slots)
         execution.call(u, "returned", z, head)
         yield from (after.outcome() for after in execution.deliver_synchronous())
@@ -208,6 +213,7 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
         if not is_pending or (u not in world.broker and not slots[u].linked(v)):
             reason = f"{u} waits for {v} to acknowledge something"
             yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
+        # "fallen" flags a link failure that u has not noticed. Reasons state the unmet condition.
         elif slots.get(("fallen", *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif not early and (slots[channel] or slots[reverse]):
@@ -244,7 +250,9 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     is_reported = is_reported and not world.framed
 
     def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
+        # Frame and Earlier are wrappers; `lossy` refers to the message inside.
         message_kind = kind(head.message if isinstance(head, Frame | Earlier) else head)
+        # "fallen" flags a link failure that u has not noticed. Reasons state the unmet condition.
         if slots.get(("fallen", *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif lossy and message_kind not in lossy:
@@ -263,6 +271,7 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     appends: list[SlotName] = []
     if is_reported:
         reads, appends = world.handler_accesses(u)
+    # The slots read, and those appended to. "back" queues messages that return to u.
     accesses = [("fallen", *channel), *reads], [("back", *channel), *appends]
     ends = (("from", u), ("to", v))
     cost = MoveCost(free_budget="losses")
@@ -349,6 +358,7 @@ def build(world: World, properties: Collection[str] | None = None) -> Model:
             append_bounds=append_bounds(world, all_steps),
             commute=partial(commute, world),
         ),
+        # Fairness does not force a node to notice a failed link, which these slots flag.
         unfair_slots=frozenset(world.slot["fallen", *channel] for channel in world.half_open_ends),
         bound=period_bound(world.scenario),
     )

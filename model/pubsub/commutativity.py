@@ -25,6 +25,7 @@ def commute(world: World, slot: Slot, first: Step, second: Step) -> bool:
     append, and one appends only ghost records of the events that it is owed.
     """
     if slot == world.budget:
+        # A step's cost is (the budget's slot, its MoveCost).
         costs = [step.cost[1] for step in (first, second) if step.cost is not None]
         return len(costs) == 2 and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
     if slot not in world.subscriber.values():

@@ -33,12 +33,14 @@ def initial_state(world: World) -> State:
     for p in scenario.publishers:
         kind = LayeredPublisher if world.layered else Publisher
         home = BrokerId(p.at) if p.at else None
+        # The fields are its name, its broker, whether it is attached, and what it has published.
         slots[p.name] = kind(PublisherId(p.name), home, home is not None, ())
     attaching = []
     for declared in scenario.subscribers:
         name = SubscriberId(declared.name)
         wants = sorted_filters(declared.filters)
         client = LayeredSubscriber if world.layered else Subscriber
+        # It starts detached, wants its declared filters, and has sent and received nothing.
         s: Subscriber = client(name, None, False, wants, 0, wants, (), ())
         if declared.at and scenario.settled:
             # The timestamp counts the subscriptions that the subscriber has sent.
@@ -56,6 +58,7 @@ def initial_state(world: World) -> State:
     for subscriber, b in attaching:
         execution.call(subscriber, "opened", b, None)
         (execution,) = execution.deliver_synchronous()
+    # The messages that attaching has sent are still in `appended`; add them to their queues.
     return tuple(
         (*world.unwrap_node(execution.values[name]), *execution.appended[name])
         if name in execution.appended
@@ -85,8 +88,10 @@ def with_flooded_subscriptions(world: World, overlay: Overlay, i: Broker, s: Sub
     It has their routing entries, and the timestamp (number of filters, hops to s).
     """
     home = s.broker
+    # Subscriptions reach only the brokers that are connected to the subscriber's own.
     if home is None or i.me not in overlay.component(home):
         return i
+    # The next hop from i towards s. At its own broker, that is s itself.
     hop = s.me if i.me == home else overlay.towards(i.me, home)
     for f in s.wants:
         i = i.with_entry(f, hop, s.me if world.rules.names_subscribers else NOBODY)

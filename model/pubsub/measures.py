@@ -16,7 +16,11 @@ from .world import World
 
 
 def measures(world: World) -> tuple[Measure, ...]:
-    """Return the measures that apply to the protocol, each summed over the subscribers."""
+    """Return the heuristics for guided search that apply to the protocol.
+
+    Each needs something that not all protocols keep: routing entries that name their subscriber,
+    hop counts in timestamps, or event queues. All but "queued" are summed over the subscribers.
+    """
     brokers = tuple(world.broker.values())
     slots = (world.overlay, *brokers, *world.subscriber.values())
     applicable = []

@@ -55,6 +55,7 @@ def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
             assert move.link is not None
             u, v = map(BrokerId, move.link)
             has_heartbeats = world.scenario.overlay is not None
+            # With heartbeats, the move changes radio range. Otherwise it can only be a link-down.
             return (
                 HeartbeatRounds(world).link_move(move.do, u, v)
                 if has_heartbeats
@@ -64,6 +65,7 @@ def listed_action(world: World, move: ScenarioMove) -> ScenarioAction:
             return migrate(world, BrokerId(str(broker)), BrokerId(str(to)))
         case "merge":
             return merge(world, BrokerId(str(broker)), BrokerId(str(to)))
+    # The only remaining kind of move.
     return crash(world, BrokerId(str(broker)), volatile=move.state == "volatile")
 
 
@@ -176,7 +178,11 @@ def attach(world: World, c: str, b: BrokerId, replay: bool | None = None) -> Sce
 
 
 def detach(world: World, c: str) -> ScenarioAction:
-    """detach(c): the client's link goes down."""
+    """detach(c): the client's link goes down.
+
+    `effect` receives the brokers to which the client is linked. `falls` lists the links that go
+    down, and `max_change` bounds all possible effects.
+    """
     return ScenarioAction(
         action="detach",
         arguments=((world.client_role(c), c),),
@@ -234,6 +240,7 @@ def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
             return f"{to} is not in the branch of {b}"
         if world.rules.readings.merges == "wait" and overlay.would_cross(b, to):
             return f"no other merge is still turning next hops where {to} is"
+        # An opened link is (the broker that moves, its new parent, its former parent).
         opens = ((b, to, parent),)
         detached = overlay if old is None else overlay.without_link(b, old)
         return Change(
@@ -263,6 +270,7 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
     u, on the side whose leader yields, migrates to v. Later `turn` steps reverse the next hops on
     the path to its old leader.
     """
+    # The unmet condition. If no link can go down, components never split again.
     joined = f"{u} and {v} are in different components"
     joined = joined if may_lose_link(world.scenario) else PermanentReason(joined)
 
@@ -270,6 +278,7 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
         if v in overlay.component(u):
             return joined
         both = {*overlay.component(u), *overlay.component(v)}
+        # Under merges = wait, an unfinished merge in either component blocks this one.
         if world.rules.readings.merges == "wait" and any(
             path[0] in both for path in overlay.turning
         ):
@@ -278,6 +287,7 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
         path = overlay.path_to_leader(u)
         after = overlay.with_link(u, v).with_parent(u, v)
         after = replace(after, turning=(*overlay.turning, *((path,) if len(path) > 1 else ())))
+        # An opened link is (the broker that moves, its new parent, its former parent).
         return Change(opens=((u, v, overlay.parent(u)),), ground=after)
 
     max_change = Change(opens=((u, v, None),))
@@ -296,7 +306,11 @@ def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
     """crash(b): all its links go down at once.
 
     A durable crash keeps its state. A volatile one clears it, along with its undelivered messages.
+
+    `falls` lists the links that go down, and `forgets` the nodes that lose their state.
+    `max_change` bounds all possible effects.
     """
+    # An overlay that is maintained by heartbeats must also drop its radio links.
     if world.scenario.overlay is not None:
         return HeartbeatRounds(world).crash(b, volatile)
     forgets = (b,) if volatile else ()
@@ -340,11 +354,14 @@ def turn(world: World, b: BrokerId) -> ScenarioAction:
         turns = overlay.next_turns()
         if b not in turns:
             return reason
+        # `follows` runs the migration over an existing link: (broker, new parent, old parent).
         return Change(
             follows=((b, turns[b], overlay.parent(b)),) if migrates else (),
             ground=overlay.after_turn(b),
         )
 
+    # `max_change` only bounds the slots accessed, which depend on b alone. The two parents are
+    # placeholders. Without merges it is None: the action is never enabled.
     follows = ((b, b, None),) if migrates else ()
     max_change = Change(follows=follows) if may_merge(world.scenario) else None
     return ScenarioAction(

@@ -63,6 +63,7 @@ class Overlay:
     def branch(self, b: BrokerId) -> tuple[BrokerId, ...]:
         """Return the sorted brokers of the subtree rooted at b."""
         parent = self.follows(b)
+        # The subtree is what b still reaches without the link to its parent.
         links = (
             self.links
             if parent is None
@@ -101,6 +102,7 @@ class Overlay:
         removed = link(u, v)
         orphans = [b for b, other in ((u, v), (v, u)) if self.parent(b) == other]
         turning = (tuple(_prefix_before_link(path, removed)) for path in self.turning)
+        # A path of one broker has no next hop left to reverse.
         return replace(
             self,
             links=tuple(pair for pair in self.links if pair != removed),
@@ -143,6 +145,7 @@ class Overlay:
         path.
         """
         towards = self.next_turns()[b]
+        # Advance the oldest path that waits for b. One with a single broker left is finished.
         index = next(k for k, path in enumerate(self.turning) if path[:2] == (towards, b))
         paths = (path[1:] if k == index else path for k, path in enumerate(self.turning))
         return replace(

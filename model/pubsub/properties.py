@@ -97,6 +97,7 @@ def predicates(world: World, name: str) -> Iterator[Predicate]:
                     )
         case "arrow":
             for u, v in world.channel:
+                # One predicate for each link between brokers; `u < v` skips its second direction.
                 if u in world.broker and v in world.broker and u < v:
                     b = BrokerId(u)
                     c = BrokerId(v)
@@ -126,6 +127,7 @@ def predicates(world: World, name: str) -> Iterator[Predicate]:
         case "publisher-order":
             for slot in world.subscriber.values():
                 yield Predicate(_with_event_sources(world, slot), _publisher_order)
+        # Routing entries that name no subscriber can be checked only for all of them at once.
         case "routing-converged" if not world.rules.names_subscribers:
             reads = (world.overlay, *world.broker.values(), *world.subscriber.values())
             yield Predicate(reads, partial(_static_converged, world))

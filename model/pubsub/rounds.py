@@ -108,6 +108,8 @@ class HeartbeatRounds:
         u, receiver = channel
         beat = dict(overlay.air)[channel][0]
         i = overlay.member(receiver)
+        # There is nothing to wait for if the receiver leads, if u is its next hop, or if it has
+        # already missed too many rounds.
         if i.hop in (None, u) or i.missed > self.rules.misses:
             return False
         assert i.hop is not None
@@ -115,6 +117,7 @@ class HeartbeatRounds:
 
     def accepts(self, i: Member, beat: Heartbeat) -> bool:
         """Return whether broker i accepts the heartbeat in the current round."""
+        # Rounds are numbered relative to the current one, 0.
         return i.takes(beat, 0, self.rules.misses, self.readings)
 
     # ---- steps -----------------------------------------------------------------------------------
@@ -162,6 +165,8 @@ class HeartbeatRounds:
 
         From then on, a broker that has not heard its next hop accepts other heartbeats.
         """
+        # The first half ends when nothing else can happen in it: no broker has yet to begin the
+        # round or become a leader, and the head of every channel (`air`) is waiting.
         all_deferred = (
             overlay.air
             and not overlay.has_pending_leader
@@ -175,6 +180,7 @@ class HeartbeatRounds:
         self, channel: RadioChannel, overlay: HeartbeatOverlay, late: bool
     ) -> HeartbeatOverlay | str:
         """Drop the channel's first heartbeat (delay it if `late`), or return the unmet guard."""
+        # `air` holds the heartbeats in flight, in FIFO order, by (sender, receiver).
         if channel not in dict(overlay.air):
             return f"a heartbeat of {channel[0]} is in flight to {channel[1]}"
         after = overlay.without_head(channel)
@@ -269,6 +275,7 @@ class HeartbeatRounds:
         to its new next hop, or only `follows` it if that link is already up. A broker in `healed`
         has regained radio range of its old next hop, and rejoins it as if it were new.
         """
+        # A model of the overlay alone has no pub/sub brokers to notify.
         if not self.world.broker:
             return Change(ground=after)
         hop = after.member(b).hop
@@ -281,6 +288,7 @@ class HeartbeatRounds:
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
         if hop is None or (hop == old and b not in overlay.healed):
             return Change(falls=falls, parts=parts, ground=after)
+        # (broker, new parent, former parent)
         joins = ((b, hop, overlay.parent(b)),)
         opens, follows = ((), joins) if link(b, hop) in overlay.links else (joins, ())
         return Change(falls=falls, opens=opens, follows=follows, parts=parts, ground=after)
@@ -292,10 +300,12 @@ class HeartbeatRounds:
         fail (`falls`) or close gracefully (`parts`). The link to u is either new (`opens`) or
         already up (`follows`).
         """
+        # A model of the overlay alone has no pub/sub brokers to notify.
         if not self.world.broker:
             return Change()
         dropped = tuple([(b, v) for v in self.world.linkable[b]])
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
+        # The third item, the former parent, does not affect the footprint.
         joins = () if u is None else ((b, u, None),)
         return Change(falls=falls, opens=joins, follows=joins, parts=parts)
 
@@ -349,7 +359,12 @@ class HeartbeatRounds:
         )
 
     def crash(self, b: BrokerId, volatile: bool) -> ScenarioAction:
-        """crash(b): b loses all radio links. After a volatile crash it is its own leader."""
+        """crash(b): b loses all radio links. After a volatile crash it is its own leader.
+
+        Its links to clients and tree neighbours go down (`falls`). A volatile crash also clears its
+        pub/sub state (`forgets`). `max_change` bounds all possible effects. Without pub/sub brokers
+        (`world.broker`), only the overlay changes.
+        """
         world = self.world
         clients = self.world.visitors[b]
 

@@ -168,6 +168,8 @@ class World(NodeLayout):
             channels += [c for c in client_channels if self.framed or c[1] in receivers]
         from_brokers = [channel for channel in channels if channel[0] in brokers]
         returnable = [*from_brokers]
+        # The link ends (node, peer) that can notice a failure late. BROKERS_APART limits them to
+        # links between brokers. A client's end is late only if its broker crashes.
         half_open = broker_channels if self.detects_separately else []
         if self.detects_separately and assume.notice != BROKERS_APART:
             half_open = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
@@ -240,6 +242,7 @@ class World(NodeLayout):
         """
         numbered = self.rules.readings.old_link == "numbered"
         kept = not numbered or isinstance(message, (*EVENT_MESSAGES, Earlier))
+        # `Earlier` is that mark. Events and messages that already have it stay as they are.
         return message if kept else Earlier(message)
 
     def volatile_slots(self, name: str) -> list[SlotName]:

@@ -53,6 +53,7 @@ class MessageCodec:
     """A codec that knows the given classes and constants. Namesakes are numbered: `Ping#2`."""
 
     def __init__(self, known: Iterable[Any]) -> None:
+        # Each known class or constant by its name in JSON, and that name by the object's address.
         self.by_name: dict[str, Any] = {}
         self.names: dict[int, str] = {}  # by address
         counts = Counter[str]()
@@ -62,6 +63,7 @@ class MessageCodec:
             name = name if counts[name] == 1 else f"{name}#{counts[name]}"
             self.by_name[name] = value
             self.names[id(value)] = name
+        # Finding an object's encoding means rebuilding it, so up to 5,000 results are cached.
         self.encoded_instance = memoize(self.encode_instance, 5_000)
 
     def encode(self, value: Any) -> Any:
@@ -69,12 +71,15 @@ class MessageCodec:
         kind = type(value)
         if kind is str or kind is bool or value is None or (kind is float and isfinite(value)):
             return value
+        # A longer int is written in hexadecimal below, as Python may refuse to parse its decimals.
         if kind is int and value.bit_length() <= MAX_PLAIN_INT_BITS:
             return value
         if kind is tuple:
             return [self.encode(part) for part in value]
+        # Each entry is (convert to encodable content, convert back).
         if kind in BUILT_IN:
             return {"kind": kind.__name__, "of": self.encode(BUILT_IN[kind][0](value))}
+        # A known class or constant is sent by name.
         if id(value) in self.names:
             return {"$ref": self.names[id(value)]}
         return self.encoded_instance(value)
@@ -101,7 +106,12 @@ class MessageCodec:
         )
 
     def decode(self, data: Any) -> Any:
-        """Return the value. Raises ValueError for unknown types and wrong fields."""
+        """Return the value. Raises ValueError for unknown types and wrong fields.
+
+        A list is a tuple, and "$ref" names a known class or constant. Any other dict has its type
+        under "kind", or under TYPE if a field is called "kind". A built-in type has its content
+        under "of".
+        """
         if isinstance(data, list):
             return tuple([self.decode(part) for part in data])
         if not isinstance(data, dict):
@@ -120,6 +130,7 @@ class MessageCodec:
 
     def resolve(self, name: str) -> Any:
         """Return the class or constant with this name. Raises ValueError."""
+        # A standard value type is named like "datetime.date"; no other module is ever imported.
         module, _, member = name.partition(".")
         kind = getattr(import_module(module), member, None) if module in VALUE_MODULES else None
         if isinstance(kind, type):
@@ -146,10 +157,12 @@ def decompositions(value: Any) -> Iterator[dict[str, Any]]:
             yield {name: getattr(value, name) for name in names}
         state = {"$state": tuple(sorted(attributes(value).items()))}
         if base := base_of(kind):
+            # `str(value)` would call a subclass's own `__str__`.
             state["$content"] = str.__str__(value) if base is str else base(value)  # type: ignore[assignment]
         if kind.__module__.partition(".")[0] not in VALUE_MODULES:
             yield state
         yield {"$args": (str(value),)}
+        # The constructor's arguments, as pickle's protocol 4 would store them.
         with suppress(TypeError):
             yield {"$args": value.__reduce_ex__(4)[1]}
         yield state
@@ -171,6 +184,7 @@ def build(kind: Any, parts: Mapping[str, Any]) -> Any:
     if "$state" in parts:
         base = base_of(kind)
         value: Any = base.__new__(kind, parts["$content"]) if base else object.__new__(kind)
+        # Unlike the immutable bases, a dict takes no content in `__new__`.
         if base is dict:
             dict.update(value, parts["$content"])
         for name, part in parts["$state"]:

@@ -30,6 +30,7 @@ def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:
     """
     nodes = [*nodes]
     packages = {node_class(node).__module__.partition(".")[0] for node in nodes}
+    # By address, because the values may be unhashable or equal to each other.
     reached: dict[int, Any] = {}
     for queue in ([*nodes, *others], [*declared_types(nodes)]):
         for value in queue:  # breadth first; the queue grows during the loop
@@ -44,6 +45,7 @@ def is_reference(value: Any) -> bool:
     """Return whether only the object itself is equal to it."""
     kind: Any = type(value)
     by_address = kind.__eq__ is object.__eq__ and not isinstance(value, Enum | ModuleType)
+    # `type(len)` is the type of built-in functions, which defines its own `__eq__`.
     return by_address or isinstance(value, type) or kind is type(len)
 
 
@@ -95,6 +97,7 @@ def referents(value: Any, packages: Container[str]) -> Iterator[Any]:
         if not is_library(value, packages):
             yield from value.__bases__
             for name, member in vars(value).items():
+                # Skip data such as `__dict__` and an enum's `_member_map_`, but keep all methods.
                 if isinstance(member, FunctionType) or not name.endswith("_"):
                     yield member
     elif isinstance(value, FunctionType):
@@ -119,15 +122,18 @@ def referents(value: Any, packages: Container[str]) -> Iterator[Any]:
         elif isinstance(value, tuple | list):
             yield from value
         elif isinstance(value, set | frozenset):
+            # Hash order differs between processes, and the order of the search must not.
             yield from sorted(value, key=canonical)
         if is_dataclass(value) or not is_library(type(value), packages):
             yield from attributes(value).values()
+        # A library's wrapper, such as a cache, may hold one of the user's functions.
         elif callable(value):
             yield getattr(value, "__wrapped__", None)
 
 
 def function_referents(function: FunctionType) -> Iterator[Any]:
     """Yield the globals, defaults, closure values and imports that a function mentions."""
+    # Nested functions and lambdas have their own code objects, among the constants.
     codes = [function.__code__]
     for code in codes:  # the list grows during the loop
         codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
@@ -141,6 +147,7 @@ def function_referents(function: FunctionType) -> Iterator[Any]:
     values += local_imports(codes, function.__globals__.get("__package__"))
     modules = set()
     for value in values:  # the list grows during the loop
+        # `names` includes attribute names, so this finds what `module.name` refers to.
         if isinstance(value, ModuleType) and value not in modules:
             modules.add(value)
             values += [vars(value)[name] for name in names if name in vars(value)]

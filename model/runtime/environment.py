@@ -35,12 +35,14 @@ class Environment:
         self.layout = layout
         self.ground = slots.get(GROUND)
         self.initial_budget = slots.get(BUDGET)
+        # By node, the peers that it believes itself linked to.
         self.links = {node: {*slots[node].links} - {node} for node in nodes}
-        self.down = set[str]()
+        self.down = set[str]()  # the crashed nodes
         self.half_open_ends = set[Channel]()
+        # By node, whether it offers an application action.
         self.has_actions: dict[str, bool] = {}  # as each node last reported
         self.history: list[RuntimeMove] = []
-        self.budget = self.initial_budget
+        self.budget = self.initial_budget  # what remains after `history`
         self.faults = FaultState(layout)
 
     def effect_of(self, move: RuntimeMove) -> Any:
@@ -68,6 +70,7 @@ class Environment:
                 None if move.actor in self.down else frozenset(self.links[str(move.input_slot)])
             )
         change = move.effect(argument)
+        # A string is the reason why the move is disabled.
         if isinstance(change, str) or not self.faults.allows(change, move.fault):
             return None
         # A change of more than the environment state also depends on the nodes and links.
@@ -113,7 +116,11 @@ class Environment:
             self.record(other)
 
     def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
-        """Update the links. Return those that go down, and the ends that detect it later."""
+        """Update the links. Return those that go down, and the ends that detect it later.
+
+        An end is (node, peer). In `falls` the first node drops the link at once, whereas `cuts`
+        fail without either end acting. `parts` close at both ends. `opens` and `meets` come up.
+        """
         falls = [(u, v) for u, v in change.falls if v in self.links[u]]
         _, later = self.layout.split_by_detection(falls, change.cuts)
         self.half_open_ends |= {*later}
@@ -155,7 +162,11 @@ class TcpEnvironment(Environment):
 
 
 def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:
-    """Return the part of a change that concerns one node. `falls`: the links that did go down."""
+    """Return the part of a change that concerns one node. `falls`: the links that did go down.
+
+    Each entry begins with the node that acts or is told. `opens`, `meets` and `parts` change both
+    ends of a link, so they concern the second node too.
+    """
     return Change(
         falls=tuple(pair for pair in change.falls if pair[0] == node and pair in falls),
         opens=tuple(entry for entry in change.opens if node in entry[:2]),

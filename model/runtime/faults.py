@@ -39,7 +39,7 @@ class FaultState:
     """The faults of one run. A `fault` is a budget's name, TIMEOUT, or "" for a model's move."""
 
     def __init__(self, layout: NodeLayout) -> None:
-        self.net = layout.net if isinstance(layout, NetworkLayout) else None
+        self.net = layout.net if isinstance(layout, NetworkLayout) else None  # None: a scenario
         # Uses so far, by (budget name, node). The node is "" for a shared budget.
         self.spent = Counter[tuple[str, str]]()
         self.recovering = set[str]()  # the nodes that crashed under the budget
@@ -57,6 +57,7 @@ class FaultState:
     def account(self, effect: object, fault: str) -> tuple[tuple[str, str], float]:
         """Return the key in `spent` that a budgeted fault is charged to, and its limit."""
         limit = getattr(self.net, fault)
+        # A crash budget may be given per node. Any other is shared, under the node name "".
         if isinstance(effect, Crash) and isinstance(limit, Mapping):
             return (fault, effect.who), limit.get(effect.who, 0)
         return (fault, ""), limit
@@ -78,6 +79,7 @@ class FaultState:
             case Partition() if fault in self.partitions:
                 return False
             case Change() if fault == TIMEOUT:
+                # A timeout cuts exactly one link.
                 return self.separates(*effect.cuts[0])
         key, limit = self.account(effect, fault)
         return self.spent[key] < limit

@@ -45,6 +45,7 @@ class LiveLayout(SocketLayout):
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
+        """Call the handler `event`, after emptying the cache of earlier calls' results."""
         self.reactions.clear()
         return super().react(node_name, state, event, *arguments, connection=connection)
 

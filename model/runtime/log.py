@@ -74,6 +74,7 @@ def log_line(
     state, and `encode` converts a message to JSON. The line's key "do" says what happened.
     """
     last = {}  # by handler, the arguments of its last call
+    # By handler, the tcp connection number of its last call, or None.
     connections = {}
     number = None
     for target, event, arguments in events:
@@ -114,6 +115,7 @@ def describe_calls(
             return {"do": "publish", "event": message}
         case {"receive": (sender, message)}:
             return {"do": "take", "from": sender, "message": encode(message)}
+        # A return names the step only if it is the sole call, and not part of a link failure.
         case {"returned": (other, message)} if len(last) == 1:
             return {"do": "returned", "from": other, "message": encode(message)}
         case {"timeout": (name,)}:
@@ -169,6 +171,7 @@ def log_codec(layout: NodeLayout) -> LogCodec:
     codec = network_codec(layout)
 
     def field(node: Any, name: str) -> Any:
+        # The fields of a class node are its attribute paths, and their values are texts.
         if isinstance(node, Snapshot):
             if name not in (paths := node.paths()):
                 raise AttributeError(name)

@@ -136,6 +136,7 @@ def network_runtime_move(
             kind=kind,
             cost=cost,
         )
+    # These concern the whole network, so no node performs them.
     if isinstance(move, Partition | Heal):
         action, labels = move_label(move)
         return replace(fixed_move(action, dict(labels).values(), move, kind), cost=cost)
@@ -150,6 +151,7 @@ def network_runtime_move(
         if isinstance(move, Crash | Restart):
             return move
         assert links is not None
+        # A walk must leave a current neighbour, if any, and join a node that is not one.
         if isinstance(move, Walk) and (move.leaves not in (None, *links) or move.joins in links):
             return f"{actor} has other links"
         return change_of(move)
@@ -168,7 +170,11 @@ def network_runtime_move(
 
 
 def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
-    """Yield the budgeted faults, their recoveries, and the connection timeouts."""
+    """Yield the budgeted faults, their recoveries, and the connection timeouts.
+
+    Faults are optional (MAY), whereas restarts and heals must eventually happen (ENVIRONMENT).
+    `fault` names the budget to which a move belongs. Monitors only observe, so they never fail.
+    """
     net = compiler.net
     convert = partial(network_runtime_move, compiler, cost=None)
     nodes = [name for name in compiler.participants if name not in compiler.monitors]

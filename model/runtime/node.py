@@ -138,6 +138,7 @@ class NodeRunner:
         `choose` picks one of several outcomes. An outcome has an effect if it changes the node,
         sends something or resets another timer.
         """
+        # With `latency`, a timer fires when it is due, whether or not that has an effect.
         if self.is_timed:
             return self.handle(choose, "timeout", name)
         branches = [*self.begin_step({}).call_branching(self.name, "timeout", name)]
@@ -150,6 +151,7 @@ class NodeRunner:
         ]
         if not effective:
             return None
+        # Choose among all outcomes, so that one without an effect remains possible.
         execution = choose(branches)
         return self.commit(execution) if execution in effective else empty_output()
 
@@ -178,6 +180,7 @@ class NodeRunner:
         """
         execution = self.begin_step(in_flight)
         if isinstance(effect, Change):
+            # `tells` are inputs for nodes. `pack` freezes a mutable one, as states store it.
             tells = [(to, self.layout.pack(message)) for to, message in effect.tells]
             branches = execution.apply_change(replace(effect, tells=tells))
         else:

@@ -52,6 +52,7 @@ class ObjectCodec(MessageCodec):
 
     def convert(self, conversion: Conversion, value: Any) -> Any:
         """Apply a conversion, and forget the aliases once a whole message is done."""
+        # A nested call converts a part of the current message, and shares its aliases.
         if self.is_in_message:
             return conversion(value)
         self.is_in_message = True
@@ -66,6 +67,7 @@ class ObjectCodec(MessageCodec):
         """Encode a value. A mutable object that recurs gets an `$id`, to which `$same` refers."""
         if isinstance(value, Packet):
             return self.encode(value.unpack())
+        # Known constants and immutable values have no aliases to preserve.
         if id(value) in self.names or not is_fillable(type(value)):
             return super().encode(value)
         if id(value) in self.encoded:
@@ -73,6 +75,8 @@ class ObjectCodec(MessageCodec):
             data["$id"] = number
             return {"$same": number}
         data = {}
+        # Register it before its parts, so that a cycle finds it. Keeping `value` alive stops its
+        # address from being reused.
         self.encoded[id(value)] = len(self.encoded), value, data
         data.update({key: self.encode(part) for key, part in self.parts_of(value).items()})
         return data
@@ -96,6 +100,7 @@ class ObjectCodec(MessageCodec):
             content: Any = content_of(value)
             content = tuple(sorted(content, key=sort_key)) if isinstance(value, set) else content
             parts["$of" if "of" in parts else "of"] = content
+        # A deque's limit and an exception's arguments are stored outside the ordinary attributes.
         if isinstance(value, deque):
             parts["$maxlen"] = value.maxlen
         if isinstance(value, BaseException):
@@ -143,8 +148,10 @@ def is_fillable(kind: Any) -> bool:
     if issubclass(kind, (*STANDARD_TYPES, BaseException)):
         return True
     is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
+    # Other standard types may hold hidden state, and frozen values go through the base codec.
     if is_standard(kind) or (is_frozen and is_value_type(kind)):
         return False
+    # Another `__new__` may set up state that attributes do not show.
     return kind.__new__ is object.__new__
 
 
@@ -165,6 +172,7 @@ def fill(value: Any, parts: dict[str, Any]) -> None:
     if isinstance(value, CONTAINERS):
         refill(value, parts.pop("$of" if "$of" in parts else "of"))
     for name, part in parts.items():
+        # Received data must not replace the object's class or its whole namespace.
         if name in ("__class__", "__dict__"):
             raise AttributeError(f"{name} cannot be set")
         object.__setattr__(value, name, part)

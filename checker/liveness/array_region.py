@@ -28,7 +28,7 @@ class ArrayRegion:
         self.fairness = fairness
         self.classes = classes
         self.is_fair = np.array(fairness.is_fair, bool)
-        self.inside = np.zeros(len(graph.step), bool)
+        self.inside = np.zeros(len(graph.step), bool)  # by edge: whether it is in `inner_edges`
         self.inside[inner_edges] = True
         # Memory views give faster access to single items than arrays do.
         self._out, self._step, self._target = graph.out.data, graph.step.data, graph.target.data
@@ -71,7 +71,7 @@ class ArrayRegion:
         # that edge keeps each level in the order of the scalar search's queue.
         rank = np.full(graph.count, unseen)
         rank[start] = 0
-        arrival = np.empty(graph.count, np.int64)
+        arrival = np.empty(graph.count, np.int64)  # by state: the edge that first reached it
         while True:
             assert len(level), "a fair SCC meets every obligation"
             _, edges = graph.leaving(level)
@@ -85,6 +85,7 @@ class ArrayRegion:
             is_first = rank[targets] == positions
             level = targets[is_first]
             arrival[level] = edges[is_first]
+        # Walk back from the first edge that meets the goal; `argmax` finds the first True.
         path = [int(edges[meets.argmax()])]
         while (state := graph.source(path[-1])) != start:
             path.append(int(arrival[state]))

@@ -61,10 +61,10 @@ class ArrayGraph(ExploredGraph):
         self.path = path
         self.count = len(rows)
         self.predicates = BatchPredicates(values)
-        self.is_fair = np.array(self.fairness.is_fair, bool)
-        self.states = np.ones(len(rows), bool)
+        self.is_fair = np.array(self.fairness.is_fair, bool)  # by step
+        self.states = np.ones(len(rows), bool)  # the set of all states
         self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
-        self.scc_ids = edges.cyclic_sccs()
+        self.scc_ids = edges.cyclic_sccs()  # by state; -1 if it is on no cycle
         self.cyclic = self.scc_ids[:-1] >= 0  # the last id is that of the targets outside
 
     def mask(self, states: Integers | slice) -> Mask:
@@ -95,7 +95,9 @@ class ArrayGraph(ExploredGraph):
         frontier at its own depth.
         """
         graph = self.edges
+        # The sources that have not joined yet. Ids are in breadth-first order, so by depth.
         waiting = np.flatnonzero(sources)
+        # The states that the search may still enter.
         is_open = np.append(among & ~sources, False)  # the extra entry is for targets outside
         length = np.full(self.count, UNREACHED)
         arrival = np.full(self.count, len(graph.step))  # by state: the least edge that reaches it
@@ -111,6 +113,7 @@ class ArrayGraph(ExploredGraph):
             edges = edges[is_open[graph.target[edges]]]
             targets = graph.target[edges]
             np.minimum.at(arrival, targets, edges)
+            # Keep each target once, by its least edge.
             level = targets[arrival[targets] == edges].astype(np.int64)
             is_open[level] = False
 
@@ -147,6 +150,8 @@ class ArrayGraph(ExploredGraph):
         # A step that takes from a channel without reading it sees only the first message.
         if (channel := step.footprint.takes) is not None and channel not in step.footprint.reads:
             rows[:, channel] = self.merge_by_head(rows[:, channel])
+        # Group the rows by the slots that decide the class. `first` has one row of each group, and
+        # `group` gives each row's group.
         first, group = group_rows(rows, [*self.fairness.dynamic[index]])
         vectors = (tuple(map(self.values.__getitem__, row)) for row in rows[first].tolist())
         classes = [self.fairness.dynamic_class(index, step_input(step, v)) for v in vectors]
@@ -154,6 +159,7 @@ class ArrayGraph(ExploredGraph):
 
     def merge_by_head(self, channels: Integers) -> Integers:
         """Replace the ids of channel values that start with the same message by one of them."""
+        # The table first counts each id, and then maps those that occur to their replacements.
         table = np.bincount(channels)
         by_head = dict[ExactTuple, int]()
         values: list[Any] = self.values
@@ -169,6 +175,8 @@ class ArrayGraph(ExploredGraph):
         """
         graph = self.edges
         scc_ids = self.scc_ids
+        # Start with the inner edges of the SCCs that have a wanted state. The edges are parallel
+        # arrays: `source` has their states, `edges` their indices, and `kept` marks those to keep.
         goals = np.flatnonzero(wanted & self.cyclic)
         states: Integers = np.flatnonzero(among & self.cyclic)
         has_goal = self.mask(scc_ids[goals])  # by SCC
@@ -192,6 +200,7 @@ class ArrayGraph(ExploredGraph):
         if not len(edges):
             return FairRegion(sccs=(), edges=lambda _: (), pending=lambda _: frozenset())
         region = ArrayRegion(graph, self.fairness, self.classes, edges)
+        # `source` is sorted, so the start of each run gives each state once.
         states = source[run_bounds(source)[:-1]]
         return region.with_sccs(states, scc_ids[states])
 
@@ -205,6 +214,8 @@ class ArrayGraph(ExploredGraph):
         states. The mask is false for the losses of messages that their SCC never delivers.
         """
         fair = self.is_fair[self.edges.step[edges]]
+        # `taken`, `always`, `starved` and `lost` hold pairs of an SCC and a class, each packed into
+        # one integer with the SCC above the low CLASS_BITS bits. `label` gives the edges' classes.
         taken = distinct(pairs(scc_ids[source[fair]], self.label(source[fair], edges[fair])))
         always = self.always_enabled(scc_ids, source[run_bounds(source)[:-1]])
         starved = always[~is_member(always, taken)]

@@ -18,7 +18,7 @@ class EdgeArrays:
 
     def __init__(self, degree: U16, target: I32, step: Integers) -> None:
         self.count = len(degree)
-        self.degree = degree
+        self.degree = degree  # by state: the number of its edges
         self.out = scc.edge_offsets(degree)
         self.target, self.step = target, step
         # Viewed as unsigned, negative targets are too large as well.
@@ -47,7 +47,8 @@ class EdgeArrays:
         """Return a mask of the states in which none of the marked `steps` is enabled."""
         result: Mask = self.degree == 0
         states = np.flatnonzero(~result)
-        states = states[~steps[self.step[self.out[states]]]]  # the first edge decides most states
+        # The first edge rules out most states, so only the rest have all their edges examined.
+        states = states[~steps[self.step[self.out[states]]]]
         result[states] = True
         source, edges = self.leaving(states)
         result[source[steps[self.step[edges]]]] = False
@@ -64,6 +65,7 @@ class EdgeArrays:
         result = np.full(self.count + 1, -1, np.int32)
         if len(states):
             labels = scc.components_among(self.out, self.target, states)
+            # An SCC has a cycle if it has several states, or a self-loop.
             is_cyclic = np.bincount(labels)[labels] > 1
             source = np.repeat(np.arange(self.count, dtype=np.int32), self.degree)
             is_cyclic[np.searchsorted(states, source[source == self.target])] = True  # self-loops

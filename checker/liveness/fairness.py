@@ -32,10 +32,13 @@ class Fairness:
         steps = model.steps
         self.is_loss = [step.is_fair_loss for step in steps]
         if model.declares_quiescence:  # one class per slot; the environment may stop at any time
+            # `serves` is the slot whose pending work a step processes. Only the protocol's own
+            # steps are fair, and not those that serve one of the `unfair_slots`.
             slots = [s.serves if s.kind is StepKind.PROTOCOL else None for s in steps]
             self.static = [NO_CLASS if s is None or s in model.unfair_slots else s for s in slots]
             self.is_internal = [step.kind is StepKind.PROTOCOL for step in steps]
         else:
+            # In a network, each fair step is a class of its own by default.
             self.static = [i if step.kind.is_fair else NO_CLASS for i, step in enumerate(steps)]
             self.is_internal = [
                 step.kind not in (StepKind.ENVIRONMENT, StepKind.MAY) for step in steps
@@ -48,7 +51,7 @@ class Fairness:
                 if step.fairness_class and (self.is_fair[i] or self.is_loss[i]):
                     takes, reads = step.footprint.takes, step.footprint.reads
                     self.dynamic[i] = (*reads,) if takes is None else (takes, *reads)
-        self.class_ids: dict[Hashable, int] = {}
+        self.class_ids: dict[Hashable, int] = {}  # a step's `fairness_class` result -> its number
 
     def dynamic_class(self, index: int, context: StepContext) -> int:
         """Return the fairness class of an enabled step whose class depends on the state.

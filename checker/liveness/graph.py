@@ -55,7 +55,8 @@ class Adjacency:
             for state in sorted(alive, reverse=True):
                 if alive.isdisjoint(targets[out[state] : out[state + 1]]):
                     alive.remove(state)
-            if 5 * len(alive) > 4 * before:  # the pass removed less than a fifth
+            # Stop once a pass removes less than a fifth. The SCC search deals with the rest.
+            if 5 * len(alive) > 4 * before:
                 break
         return alive
 
@@ -139,9 +140,11 @@ class ListGraph(ExploredGraph):
         # An execution may end where no fair step is enabled. The edges of state s are at the
         # indices from out[s] up to out[s + 1].
         self.terminal = frozenset(s for s in states if fair.isdisjoint(steps[out[s] : out[s + 1]]))
+        # Cheaply discard most states that lie on no cycle, before the search for SCCs.
         alive = search.graph.trim(states)
         self.sccs = cyclic_sccs(alive, lambda s: targets[out[s] : out[s + 1]] if s in alive else ())
         self.cyclic = frozenset[int]().union(*self.sccs)
+        # By step: a function from a state to the step's fairness class there.
         self.classifiers = [*map(self.classifier, range(len(self.model.steps)))]
 
     def between(self, first: int, end: int) -> frozenset[int]:
@@ -169,6 +172,7 @@ class ListGraph(ExploredGraph):
         """
         length = [UNREACHED] * self.count
         parents: dict[int, int] = {}
+        # The sources that have not joined yet. Ids grow with depth, so the nearest is last.
         waiting = sorted(sources, reverse=True)
         unseen = set(among - sources)
         level: list[int] = []
@@ -177,6 +181,7 @@ class ListGraph(ExploredGraph):
                 break
             while waiting and self.depth(waiting[-1]) <= depth:
                 level.append(waiting.pop())
+            # In ascending order, so that ties go to the least previous state.
             current = sorted(level)
             level = []
             for state in current:
@@ -242,6 +247,7 @@ class ListGraph(ExploredGraph):
                 continue
             edges = [(s, step, to) for s in scc for step, to in self.edges(s) if to in scc]
             kept = [(s, step, to) for s, step, to in edges if allowed[step] and to in among]
+            # Each candidate is an SCC with its edges. Dropping an edge may split the SCC.
             candidates = [(scc, edges)] if len(kept) == len(edges) else split(kept)
             while candidates:
                 states, edges = candidates.pop()
@@ -275,6 +281,7 @@ class ListGraph(ExploredGraph):
         for state in scc:
             pending = self.pending(state)
             starved = pending - taken if starved is None else starved & pending
+            # No class is starved, so the SCC is weakly fair.
             if not starved:
                 return [
                     (source, step, target)
@@ -290,7 +297,7 @@ def split(edges: list[Transition]) -> list[tuple[frozenset[int], list[Transition
     for source, _, target in edges:
         successors[source].append(target)
     sccs = [(scc, list[Transition]()) for scc in cyclic_sccs([*successors], successors.__getitem__)]
-    edges_of = {state: inner for scc, inner in sccs for state in scc}
+    edges_of = {state: inner for scc, inner in sccs for state in scc}  # its SCC's edge list
     for edge in edges:
         source, _, target = edge
         if (inner := edges_of.get(source)) is not None and inner is edges_of.get(target):

@@ -91,11 +91,13 @@ def shortest_lasso(
     costly, or finds a cycle that breaks fair loss, `lower_bound` may be below the length.
     """
     starts = [(distance(scc[0]), scc[0]) for scc in region.sccs]
+    # A cycle has at least one step, so a lasso is at least one longer than its stem.
     if not starts or min(starts)[0] + 1 >= bound:
         return None
     depth, start = min(starts)
     cycle = greedy_cycle(region, start)
     best = Lasso(start, cycle, length=depth + len(cycle), lower_bound=depth + 1)
+    # The + 1 lets the exact search also find a lasso as long as the greedy one.
     bound = min(bound, best.length + 1)
     # By each SCC's nearest state: its states that are near enough to lie on a better lasso.
     near = {
@@ -113,8 +115,10 @@ def shortest_lasso(
     for depth, start in sorted((distance(state), state) for scc in near.values() for state in scc):
         if depth + 1 >= bound:
             break
+        # This is the nearest state of an SCC, so the SCC enters the search now.
         if start in near:
             search.add({state for state in near[start] if distance(state) + 1 < bound})
+        # Skip a start that is already removed, or whose cycles are known to be too long.
         if start in search.edges and depth + search.min_length[start] < bound:
             try:
                 cycle = search.shortest_cycle(start, bound - depth)
@@ -122,6 +126,8 @@ def shortest_lasso(
                 return replace(best, lower_bound=int(min(shortest, depth + 1)))
             if cycle:
                 shortest = min(shortest, depth + len(cycle))
+                # Fair loss: the cycle must deliver each message that it loses. The 0 is a
+                # placeholder, replaced on return.
                 if not undelivered(cycle):
                     bound = depth + len(cycle)
                     best = Lasso(start, cycle, length=bound, lower_bound=0)
@@ -140,6 +146,8 @@ def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:
     state = start
     # The fairness classes (groups of steps) enabled in every state so far, and not yet taken.
     pending = region.pending(start)
+    # Go on until the cycle is closed, owes no class a step, and delivers each message that it
+    # loses.
     while not cycle or state != start or pending or undelivered(cycle):
         for edge in path_to(region, state, Goal(pending, undelivered(cycle), start)):
             cycle.append(edge)
@@ -187,11 +195,13 @@ class CycleSearch:
         self.work = 0
         self.edges: dict[int, list[Edge]] = {}
         self.pending: dict[int, frozenset[int]] = {}
+        # By state, with one entry per edge. These lists keep the removed states.
         self.successors: dict[int, list[int]] = {}
         self.predecessors: dict[int, list[int]] = defaultdict(list)
+        # By state: the number of its edges to and from the states that remain.
         self.out_degree: dict[int, int] = {}
         self.in_degree: dict[int, int] = {}
-        self.min_length: dict[int, float] = {}  # of a fair cycle through each state
+        self.min_length: dict[int, float] = {}  # by state: a lower bound for its fair cycles
 
     def add(self, states: set[int]) -> None:
         """Add those states of one SCC that are near enough to lie on a shorter lasso."""
@@ -221,6 +231,7 @@ class CycleSearch:
         while stack:
             if self.edges.pop(state := stack.pop(), None) is None:
                 continue
+            # Each predecessor loses an outgoing edge, and each successor an incoming one.
             for degree, neighbours in (
                 (self.out_degree, self.predecessors),
                 (self.in_degree, self.successors),

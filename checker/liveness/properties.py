@@ -102,6 +102,7 @@ class LivenessResult:
 def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> LivenessResult:
     """Check the model's liveness properties. `is_constrained`: a state constraint pruned a step."""
     result = LivenessResult()
+    # RUN and TERMINATION properties both require termination, so they share one search.
     refute_termination = cache(lambda: Refutation(graph).never_terminates())
     for prop in graph.model.properties:
         if prop.kind in (PropertyKind.RUN, PropertyKind.TERMINATION):
@@ -136,6 +137,7 @@ def is_satisfiable(graph: ExploredGraph, predicates: Sequence[Predicate]) -> boo
         # `^` removes the failing states from the block, which leaves those that satisfy p.
         if any(graph.members(block ^ graph.failing(p, block)) for p in predicates):
             return True
+        # Small blocks find an early match cheaply, and growing ones keep the number of rounds low.
         first, end = end, 4 * end
     return False
 
@@ -160,7 +162,7 @@ class Refutation:
         counterexample in `best`.
         """
         graph = self.graph
-        active = graph.states ^ graph.terminal
+        active = graph.states ^ graph.terminal  # `^` removes the terminal states
         region = graph.fair_region(graph.states, active, internal=True)
         if graph.model.declares_quiescence:  # under reduction, depth need not grow with the id
             region = region.sorted_by(graph.depth)
@@ -178,6 +180,7 @@ class Refutation:
         failing = graph.between(0, 0)  # the empty set
         for predicate in prop.predicates:
             failing = failing | graph.failing(predicate, recurrent)
+        # States are numbered breadth first, so the first one has the shortest path.
         for state in graph.members(failing & graph.terminal)[:1]:
             self.add(finite_counterexample(graph.model, graph.path(state), prop.predicates))
         self.add_lasso(graph.fair_region(graph.states, failing), failing)
@@ -197,6 +200,8 @@ class Refutation:
         near = graph.between(0, bisect_left(range(graph.count), bound, key=graph.depth))
         waiting = graph.failing(goal, near)
         triggered = waiting ^ graph.failing(premise, waiting)  # the premise without the goal
+        # A stem is a path from an initial state on which the premise holds, and from there on the
+        # goal does not. It can end in a terminal state, or lead into a cycle.
         stems = Stems(graph, triggered, waiting, bound)
         if ends and stems.length(end := min(ends, key=stems.length)) < bound:
             self.add(finite_counterexample(graph.model, stems.path(end), ()))
@@ -225,6 +230,7 @@ class Refutation:
             initial, stem = (stems or graph).path(lasso.start)
             cycle = tuple(edge.step for edge in lasso.cycle)
             violation = nontermination(graph.model.steps[step] for step in cycle)
+            # The third argument is the index of the step at which the cycle begins.
             self.add(Counterexample(initial, stem + cycle, len(stem), violation))
             self.lower_bound = min(self.lower_bound, lasso.lower_bound)
 
@@ -246,6 +252,7 @@ class Stems:
     def path(self, state: int) -> Path:
         """Return the shortest stem to `state`: an initial state's index, and steps."""
         steps = []
+        # Walk back to a source. The graph knows the shortest path up to there.
         while not self.graph.contains(self.sources, state):
             state, step = self.parent(state)
             steps.append(step)
@@ -259,5 +266,6 @@ def finite_counterexample(
     """Return `path` with the violation of the first predicate that is false at its end."""
     state = state_after(model, *path)
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
+    # With no false predicate, the failure is that the run ends. Its loop is None: it has no cycle.
     default = Violation("the run ends here", describes_failure=True)
     return Counterexample(*path, None, next(filter(None, violations), default))

@@ -20,6 +20,7 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
     properties = [prop for prop in search.model.properties if prop.kind in RECURRENCE_KINDS]
     if not properties:
         return {}
+    # By step: whether it may recur forever, unlike the environment's budgeted moves.
     repeats = [step.kind in (StepKind.PROTOCOL, StepKind.MAY) for step in search.model.steps]
 
     # A negative target marks a pruned step, which has no successor.
@@ -41,6 +42,8 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
                 if before is not None and search.quiescent[state]:
                     yield Counterexample(*search.path(state), None, before)
                 continue
+            # STABILIZATION: the predicates report what they observe as a Violation. It must be the
+            # same at both ends of each edge inside an SCC.
             for step, target in edges(state):
                 after = evaluate(prop, target) if target in scc_of[state] else None
                 if after and after != before:

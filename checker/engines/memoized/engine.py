@@ -42,6 +42,7 @@ def make_check(memo: PredicateMemo) -> Check:
     def fails(row: Row) -> bool:
         if memo.fails(row):
             return True
+        # The set is only a cache, so it is emptied to bound its memory.
         if len(passed) >= MAX_RESULTS:
             passed.clear()
         passed.add(project(row))
@@ -76,12 +77,15 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         # Called at `milestone` states. It returns the next milestone, or None to hand over.
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None
-        self.hands_over = False
+        self.hands_over = False  # whether the search stopped so that another can take over
+        # Whether to look for a liveness violation at the first milestone. Only a network does; it
+        # is the kind of model that does not declare quiescence.
         self.seeks_early_lasso = first and not self.declares_quiescence
-        self.failed_state: int | None = None  # whose expansion raised
+        self.failed_state: int | None = None  # the state whose expansion raised
         self.predicates = PredicateMemos(self.values)
-        self.constraint_checks: list[list[Check]] = []  # by step
-        self.invariant_checks: list[list[Check]] = []  # by step
+        # By step: the predicates to check again after it, since it may change what they read.
+        self.constraint_checks: list[list[Check]] = []
+        self.invariant_checks: list[list[Check]] = []
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
         with gc_disabled():
@@ -91,7 +95,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """Search to the end. A resumed search first completes the level in which a step raised."""
         self.constraint_checks = self.checks_by_step(self.model.constraints)
         self.index_invariants()
-        if self.failed_state is not None:  # see `resumption.py`
+        # The search was suspended in that state, and now has a model with more steps. The last
+        # entry of `levels` is the id at which the interrupted level ends.
+        if self.failed_state is not None:
             for i in range(self.failed_state, self.levels[-1]):
                 self.expand(i)
         super().run(observe)
@@ -108,7 +114,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def checks_by_step(self, predicates: Iterable[Predicate]) -> list[list[Check]]:
         """Return for each step the predicates that read a slot which it may change."""
         observed = [(p.observed, make_check(self.predicates[p])) for p in predicates]
-        if self.canonical is not None:  # which may change any slot
+        # Under symmetry a successor is replaced by a renaming, which may differ in any slot.
+        if self.canonical is not None:
             return [[check for _, check in observed]] * len(self.model.steps)
         written = [*map(written_slots, self.model.steps)]
         affected = {
@@ -151,12 +158,14 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
                 steps.append(step)
                 targets.append(target)
         except Exception as cause:
+            # Only a step's own exception is reported as a failed step.
             if self.current_step < 0 or isinstance(cause, MemoryError):
                 raise
             self.failed_state = i
             failed = self.model.steps[self.current_step]
             error = self.reference_error(failed, row, cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
+        # Even if edges are not kept, this call checks a state in which no node can act.
         if self.keeps_edges or not is_active:
             self.record_edges(i, steps, targets, is_active)
 
@@ -168,6 +177,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         `origin` is the parent's id, and `step` leads from it to `row`. PRUNED means that the row is
         outside the state constraint.
         """
+        # `project` extracts the ids that a predicate reads, `passed` holds those known to satisfy
+        # it, and `fails` is the full test.
         for project, passed, fails in self.constraint_checks[step]:
             if project(row) not in passed and fails(row):
                 if not self.pruned:  # one suffices to mark the search as bounded
@@ -184,6 +195,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.origin.append(origin)
         self.arrival.append(step)
         self.quiescent.append(is_quiescent := self.declares_quiescence and self.is_quiescent(row))
+        # Further properties apply to a quiescent state, so it gets the full check.
         if is_quiescent:
             self.check_state(i)
             return i
@@ -204,6 +216,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             self.check_liveness(self.expanded_states())
             if self.liveness.counterexamples:
                 raise StopSearch
+            # Discard the other findings, which hold only for a part of the graph.
             self.liveness = LivenessResult()
         self.milestone = self.on_milestone(self)
         if self.milestone is None:

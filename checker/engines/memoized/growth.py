@@ -48,6 +48,7 @@ def fastest_growing(tables: MemoTables) -> str:
             description = f"{name} has had {at_least}{len(values):,} values, such as {examples}"
             if is_queue:
                 description += "; Network(capacity=N) bounds queues"
+            # A model without a tick is untimed: its timers may fire at any moment.
             if is_queue and model_tick(tables.model) is None:
                 description += ", and latency=SECONDS keeps timers from outrunning messages"
     return description
@@ -66,16 +67,19 @@ def values_by_part(
     snapshots: dict[int, Snapshot] = {}
     for value_id in tables.value_ids[slot].values():
         value = tables.values[value_id]
+        # A class node is stored as a Snapshot, and a frozen node as a dataclass.
         if isinstance(node := getattr(value, "node", None), Snapshot):
             snapshots[value_id] = node
         elif is_dataclass(node):
             for field in filter(lambda field: field.compare, fields(node)):
                 values = parts[f"field {field.name} of {name}"]
                 values.setdefault(getattr(node, field.name), value_id)
-        elif is_queue and isinstance(value, tuple):  # counters are finite
+        # Compare queues by their payloads alone. Their counters are finite.
+        elif is_queue and isinstance(value, tuple):
             parts[name].setdefault(tuple(map(payload, value)), value_id)
-        elif not isinstance(value, NetworkBudget):
+        elif not isinstance(value, NetworkBudget):  # a budget is bounded
             parts[name][value] = value_id
+    # Listing a snapshot's attributes is slow, so only a sample is examined.
     stride = len(snapshots) // MAX_SNAPSHOTS + 1
     for value_id, snapshot in islice(snapshots.items(), 0, None, stride):
         for path, text in observed_parts(snapshot):
@@ -85,7 +89,7 @@ def values_by_part(
 
 def observed_parts(node: Snapshot) -> Iterator[tuple[str, str]]:
     """Yield the value at each attribute path, then the keys of each container."""
-    keys: dict[str, dict[str, None]] = {}
+    keys: dict[str, dict[str, None]] = {}  # by a container's path: its keys, as an ordered set
     for path, text in node.paths().items():
         yield f"attribute {path}", text
         for parent, child in pairwise(prefixes(path)):

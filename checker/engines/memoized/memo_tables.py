@@ -149,21 +149,27 @@ class MemoTables:
     """
 
     def __init__(self, model: Model) -> None:
-        self.values: list[Value] = []
-        self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]  # by identity
-        self.is_busy: list[bool] = []  # by value
-        self.channels: dict[int, tuple[str, int]] = {}  # by value: the head's identity, the tail
-        self.append_results: dict[tuple[Slot, str], ValueCache[int]] = {}  # by appended messages
-        self.reactions: dict[Hashable, Reactions] = {}  # by action, footprint and message
+        self.values: list[Value] = []  # by value id
+        # For each slot: a value's `identity` string -> its id.
+        self.value_ids: list[dict[str, int]] = [{} for _ in model.layout.slots]
+        self.is_busy: list[bool] = []  # by value id: whether the value means pending work
+        # A channel's value id -> the identity of its first message, and the id of the rest.
+        self.channels: dict[int, tuple[str, int]] = {}
+        # (slot, identity of the appended messages) -> a map from the slot's old id to its new one.
+        self.append_results: dict[tuple[Slot, str], ValueCache[int]] = {}
+        # (action, accessed slots, message) -> the table of reactions that such cases share.
+        self.reactions: dict[Hashable, Reactions] = {}
+        # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
         self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
         self.index_steps(model)
 
     def index_steps(self, model: Model) -> None:
         """Adopt the steps of `model`, which may have more per action than the previous one."""
         self.model = model
-        self.evaluated = [0] * len(model.steps)
+        self.evaluated = [0] * len(model.steps)  # by an action's first step: its evaluations
         # Each run of actions with one trigger has its own table, which preserves the step order.
         triggers: list[Slot] = []
+        # For each run: its trigger's value id -> the cases that the value may enable.
         self.cases: list[ValueCache[tuple[Case, ...]]] = []
         for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
             triggers.append(trigger or 0)  # without a trigger, any slot will do
@@ -216,7 +222,9 @@ class MemoTables:
         """Yield the model's actions in step order, with empty caches."""
         for group in step_groups(self.model):
             step = group.step
+            # A slot, and a function from its value to the step's actual footprint; or None.
             selector = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
+            # `cost` is a budget slot and a function that charges it. Cache that by value id.
             budget = step.cost and (step.cost[0], ValueCache(partial(self.charge, *step.cost)))
             yield MemoizedAction(
                 group=group,
@@ -242,9 +250,11 @@ class MemoTables:
             try:
                 if is_conditional:
                     if (precondition := action.precondition) is not None:
+                        # Some steps wait until all slots but the `allowed` ones are idle.
                         allowed = precondition.may_be_busy
                         if not (allowed is None or quiescent or self.busy_slots(row) <= allowed):
                             continue
+                        # A violated guard cuts off every outcome of the action.
                         if precondition.guards and self.is_pruned(precondition, row):
                             yield from ((action.first + k, None) for k in range(action.group.size))
                             continue
@@ -279,6 +289,8 @@ class MemoTables:
 
     def is_pruned(self, precondition: Precondition, row: Row) -> bool:
         """Return whether one of a step's guards applies to the state and is violated."""
+        # A guard is a predicate that must hold before the step. `applies` caches, by the value id
+        # of the guard's slot, whether it is checked. The predicate returns a violation or None.
         for guard, applies, predicate in precondition.guards:
             value = row[guard.slot]
             if value not in applies:
@@ -288,7 +300,12 @@ class MemoTables:
         return False
 
     def select_cases(self, actions: list[MemoizedAction], value_id: int) -> tuple[Case, ...]:
-        """Return the cases of the actions that this value of their trigger may enable."""
+        """Return the cases of the actions that this value of their trigger may enable.
+
+        A case is the tuple (action, is conditional, footprint, key function, table of reactions,
+        channel taken from, id of that channel's rest). An exception is postponed until the search
+        reaches the action, so that steps fail in model order.
+        """
         cases: list[Case] = []
         for action in actions:
             try:
@@ -297,7 +314,9 @@ class MemoTables:
                 case = action, True, Footprint(), partial(reraise, error), {}, None, 0
             if case is not None:
                 cases.append(case)
-            elif action.step.guards:  # which prune even a disabled step
+            # A guard (a condition on the source state) prunes even a disabled step, so the action
+            # keeps a case that never fires.
+            elif action.step.guards:
                 # The key function `len` is a filler, and is never called.
                 cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))
         return tuple(cases)
@@ -305,16 +324,20 @@ class MemoTables:
     def select_case(self, action: MemoizedAction, value_id: int) -> Case | None:
         """Return an action's case for a value of its trigger, or None if that disables it."""
         footprint: Footprint | Disabled = action.step.footprint
+        # A selector is a slot, here the trigger, and a function from its value to a footprint.
         if action.selector is not None:
             footprint = action.selector[1](self.values[value_id])
         if isinstance(footprint, Disabled):
             return None
         if action.budget is not None:
             slot, remaining = action.budget
+            # None means that the budget is too small. A budget that is not the trigger is tested
+            # later, for each row.
             if slot == action.trigger and remaining[value_id] is None:
                 return None
         takes = footprint.takes
         # The channel's value is not known yet, so `transitions` completes the case for each row.
+        # BY_CHANNEL marks that, and 0 stands in for the id of the channel's rest.
         if takes is not None and takes != action.trigger:
             return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
         if takes is not None:
@@ -355,6 +378,7 @@ class MemoTables:
         values = self.values
         if not channels:
             return projection(reads)
+        # Key on the emptiness of those channels, so that all their contents share one entry.
         if (reads, channels) not in self.key_functions:
             project = projection(tuple(slot for slot in reads if slot not in channels))
             self.key_functions[reads, channels] = lambda row: (
@@ -376,6 +400,7 @@ class MemoTables:
         Return them too. An outcome that raises becomes the last reaction, whose append to slot 0
         raises the exception when it is applied. Such a result is not cached.
         """
+        # The message that the action consumes: the first one in its channel.
         head = None if footprint.takes is None else self.values[row[footprint.takes]][0]  # type: ignore[index]  # a channel
         values = [self.values[row[slot]] for slot in footprint.reads]
         self.evaluated[action.first] += 1
@@ -383,6 +408,7 @@ class MemoTables:
         if len(effects) > 1:
             # Raises BranchLimitExceeded if the model has fewer steps than outcomes.
             action.group.require_steps(len(effects))
+        # The only outcome is disabled, which is cached as no reactions.
         elif type(effects[0]) is Disabled:
             return table.setdefault(key, ())
         reactions = []

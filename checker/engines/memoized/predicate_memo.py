@@ -21,7 +21,7 @@ class ValueClasses(dict[int, int]):
     def __init__(self, values: list[Value], projection: Projection | None) -> None:
         self.interned = values
         self.projection = projection
-        self.numbers: dict[Hashable, int] = {}
+        self.numbers: dict[Hashable, int] = {}  # a projected value -> the number of its class
 
     def __missing__(self, value_id: int) -> int:
         key = value_id if self.projection is None else self.projection(self.interned[value_id])
@@ -54,7 +54,7 @@ class PredicateMemo:
         self.predicate = predicate
         self.unread = {slot: memos.classes(slot, p) for slot, p in predicate.observed.items()}
         self.columns: list[tuple[Slot, ValueClasses]] = []
-        self.results: dict[tuple[int, ...], bool] = {}
+        self.results: dict[tuple[int, ...], bool] = {}  # the columns' classes -> whether it fails
         if not predicate.reads_lazily:
             self.columns = [*self.unread.items()]
             self.unread = {}
@@ -65,7 +65,7 @@ class PredicateMemo:
         result = self.results.get(key)
         if result is None:
             result = self.compute(row)
-            if len(self.results) >= MAX_RESULTS:
+            if len(self.results) >= MAX_RESULTS:  # bounds the memory
                 self.results.clear()
             self.results[key] = result  # if `columns` has grown, this key is too short to match
         return result
@@ -74,6 +74,7 @@ class PredicateMemo:
         """Evaluate the predicate, and add the slots that it newly reads to `columns`."""
         if not self.predicate.reads_lazily:
             return self.predicate.fails(self.arguments(row))
+        # A lazy predicate indexes only the slots that it needs. The tracker records which.
         state: Any = ReadTracker(self.values, row)
         result = self.predicate.fails(state)
         for slot in sorted(state.read_slots & self.unread.keys()):

@@ -27,11 +27,18 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     model, i = search.model, search.failed_state
     if not isinstance(failed.cause, BranchLimitExceeded):
         return
+    # `learned` is None if the model keeps nothing across rebuilds. `i` is the state whose expansion
+    # raised, and is None if this search recorded no such state.
     if model.hints.learned is None or i is None:
         return
+    # A violated guard (a condition on a step's source state) records a pruned edge for each outcome
+    # of a handler. The rebuilt model has more outcomes, so the stored edges would be incomplete,
+    # and the search must start afresh.
     if search.keeps_edges and any(step.guards for step in model.steps):
-        return  # a guard would also prune the added steps, and those edges are missing
-    with suppress(BranchLimitExceeded):  # state i will be expanded again
+        return
+    # State i will be expanded again. Replay its steps up to the one that exceeds the limit, and
+    # take back their counts. A pruned step, whose `after` is None, was never counted.
+    with suppress(BranchLimitExceeded):
         for step, after in search.transitions(search.states[i], bool(search.quiescent[i])):
             search.fired[step] -= after is not None
     model.hints.learned[MemoizedSearch] = search
@@ -68,11 +75,13 @@ def task(model: Model) -> tuple[object, ...]:
 
 def renumber_steps(search: MemoizedSearch, model: Model, moved: list[int]) -> None:
     """Switch the search to `model`, in which its step k has the index `moved[k]`."""
+    # Hold on to the old counters: the next two calls replace all tables by step with new ones.
     counts = zip(moved, search.fired, search.evaluated, strict=True)
     search.index_steps(model)
     search.classify_steps()
     for step, fired, evaluated in counts:
         search.fired[step], search.evaluated[step] = fired, evaluated
+    # The step that discovered each state, and the step of each edge.
     for steps in (search.arrival, search.graph.steps):
         steps[:] = array(steps.typecode, map(moved.__getitem__, steps))
     for name, path in search.counterexamples.items():

@@ -45,17 +45,19 @@ class Symmetry:
         self.name_images = [
             [self.names.index(each.swap(name)) for name in self.names] for each in self.generators
         ]
+        # Each permutation but the identity, as (an earlier one, the generator to apply to it).
         self.words = self.spanning_tree() if self.is_enumerated else []
-        self.ids: dict[tuple[int, str], int] = {}
-        self.values: list[tuple[int, Any]] = []
-        self.swapped: list[list[int]] = []  # [id][generator]
+        self.ids: dict[tuple[int, str], int] = {}  # (slot, the value's identity) -> id
+        self.values: list[tuple[int, Any]] = []  # id -> (slot, value)
+        self.swapped: list[list[int]] = []  # [id][generator] -> the id of the image
         self.permuted: list[list[int]] = []  # [id][permutation], if the group is enumerated
         self.signatures: list[list[int]] = []  # [id][name], otherwise
-        self.random = Random(0)
-        self.lock = RLock()
+        self.random = Random(0)  # draws the weights; seeded, so that runs are repeatable
+        self.lock = RLock()  # held while the tables grow
 
     def spanning_tree(self) -> list[tuple[int, int]]:
         """Return each permutation but the identity as (an earlier one, the generator to apply)."""
+        # A permutation lists the image of each name's index. Start from the identity.
         permutations = [[*range(len(self.names))]]
         words = []
         for index, permutation in enumerate(permutations):  # the list grows during the loop
@@ -122,6 +124,7 @@ class Symmetry:
         """
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
+        # Every pair is a renaming of one that has the first value, so these starts cover all.
         for start in range(len(self.names)):
             weight = 1 + self.random.getrandbits(SIGNATURE_BITS)
             stack = [(orbit[0], start)]
@@ -135,7 +138,8 @@ class Symmetry:
     def canonical(self, ids: Sequence[int]) -> tuple[int, ...]:
         """Return a key that two states share only if one is a renaming of the other."""
         if self.is_enumerated:
-            # An id determines its slot, so the sorted ids identify a state.
+            # An id determines its slot, so the sorted ids identify a state. The key is the least of
+            # the state's images under all permutations.
             images = zip(*map(self.permuted.__getitem__, ids), strict=True)
             return tuple(min(map(sorted, images)))
         # A name's rank is the sum of its roles in all values.
@@ -143,6 +147,7 @@ class Symmetry:
         # Sort each group by insertion, and apply every swap of two names to the state as well.
         for start in range(len(ranks)):
             name = start
+            # The first name of a group has no predecessor, and -1 as its generator.
             while (generator := self.swap_before[name]) >= 0 and ranks[name - 1] > ranks[name]:
                 ranks[name - 1], ranks[name] = ranks[name], ranks[name - 1]
                 ids = [self.swapped[value_id][generator] for value_id in ids]
@@ -159,7 +164,7 @@ class Symmetry:
         A row is a state with one such index per slot. All renamings of a state map to whichever of
         them was passed first.
         """
-        first_rows: dict[Row, Row] = {}
+        first_rows: dict[Row, Row] = {}  # a canonical key -> the first row that had it
         translate = cache(lambda slot, index: self.intern(slot, values[index]))
 
         @lru_cache(RECENT_ROWS)

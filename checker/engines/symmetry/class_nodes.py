@@ -26,7 +26,9 @@ class SnapshotRenamer:
 
     def __init__(self, lowering: Lowering) -> None:
         self.nodes = lowering.nodes
+        # Wraps a node's state in a snapshot, which states that differ only in dict order may share.
         self.merger = lowering.merger
+        # (swap, a value's digest) -> the renamed value.
         self.images: dict[tuple[Swap, str], Any] = {}
         # By node and class: the initial states' definitions, by their constructor's arguments.
         self.definitions: dict[tuple[str, type], dict[bytes, NodeDefinition]] = {}
@@ -39,6 +41,7 @@ class SnapshotRenamer:
         """Return the memoized image of a snapshot or packet. Raises SymmetryUnavailable."""
         if (swap, value.digest) not in self.images:
             image = self.rename(swap, value)
+            # A swap must be its own inverse. One renaming then gives the images of both values.
             if not is_same(self.rename(swap, image), value):
                 raise SymmetryUnavailable(f"the names in {value!r} cannot be swapped reversibly")
             self.images[swap, value.digest] = image
@@ -57,6 +60,7 @@ class SnapshotRenamer:
             )
         definition = self.counterpart(swap, state.definition)
         node = self.thaw(swap, state.form)
+        # Freeze the renamed node. None says that no handler call led to this state.
         renamed = self.nodes.table.intern(definition, node, swap.timers(state.timers), None)
         snapshot = self.merger.snapshot(renamed)
         return snapshot.failed if value.has_failed else snapshot
@@ -76,6 +80,7 @@ class SnapshotRenamer:
         if candidates is None:
             example = f"{definition.name} is a {kind.__name__}, but {name} is not"
             raise asymmetry(swap, example, UNIFORM_HINT)
+        # A node has several definitions if its constructor's arguments vary between initial states.
         first, *others = candidates.values()
         return candidates.get(canonical(swap(definition.arguments)), first) if others else first
 

@@ -98,12 +98,14 @@ class HandlerCheck(Equivariance):
 
     def rename(self, swap: Swap, argument: Call) -> Call:
         node, state, event, arguments, connection = argument
+        # A timeout's only argument is a timer's name, which may contain a node's name as a word.
         arguments = (swap.timer(*arguments),) if event == "timeout" else swap(arguments)
         return Call(swap(node), swap(state), event, arguments, connection)
 
     def evaluate(self, argument: Call) -> Any:
         node, state, event, arguments, connection = argument
         try:
+            # Call the base class, since the override would start another verification.
             return NetworkCompiler.react(
                 self.compiler, node, state, event, *arguments, connection=connection
             )
@@ -131,6 +133,7 @@ class HandlerCheck(Equivariance):
 
     def sends_key(self, node: str, sends: Sequence[Any], rename: Callable[[Any], Any]) -> Hashable:
         """Return a key for the renamed sends: their failure, or the sends in normal order."""
+        # A Raised entry stands for an exception, and then only that failure is compared.
         for send in sends:
             if type(send) is Raised:
                 return failure_key(send.error)
@@ -143,6 +146,7 @@ class HandlerCheck(Equivariance):
         )
         if is_interleaved or len(sends) < 2:
             return identity(sends)
+        # Sort the sends. True keeps the order of those that take effect one by one.
         return identity(order.normalize(sends, True))
 
 
@@ -177,6 +181,7 @@ class QueryCheck(Equivariance):
         `result` is the answer for the state `argument`, and `actual` that for the renamed state
         `image`.
         """
+        # If either query raises, both must raise the same type of error at the same place.
         if isinstance(result, HandlerError) or isinstance(actual, HandlerError):
             commutes = failure_key(result) == failure_key(actual)
         elif self.name == "timers":
@@ -234,6 +239,7 @@ class MoveCheck(Equivariance):
             return None
         # Only monitors and synchronous links can see the order of inputs to different nodes.
         if not (self.compiler.observers or self.compiler.policy.synchronous):
+            # Sort those inputs by receiver, and keep the order of each receiver's own.
             change = replace(change, tells=FIFO.normalize(change.tells, False))
         return identity(change)
 
@@ -267,4 +273,5 @@ def outcomes_text(outcomes: Any) -> str:
         f"gives {show(state.node)}" + (f" and sends {', '.join(map(show, sends))}" if sends else "")
         for state, sends in outcomes
     )
+    # A handler that returns LATER has no outcomes, which leaves the text empty.
     return shortened(" or ".join(texts)) or "returns LATER"

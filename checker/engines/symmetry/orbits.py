@@ -64,17 +64,20 @@ class Equivariance(ABC):
         """Check the orbit of an input, unless that has been done. Raises ModelError."""
         if (key := self.key(argument)) in self.verified:
             return
+        # `orbit` lists each renaming with the function's result. `positions` indexes it by key.
         positions = {key: 0}
         orbit = [(argument, self.evaluate(argument))]
         for position, (member, result) in enumerate(orbit):  # the list grows during the loop
             for swap in self.swaps:
                 image = self.rename(swap, member)
                 target = positions.setdefault(self.key(image), len(orbit))
-                if target == len(orbit):
+                if target == len(orbit):  # the image is new
                     require_small_orbit(target)
                     orbit.append((image, self.evaluate(image)))
-                if target >= position:  # a swap is its own inverse
+                # A swap is its own inverse, so a pair with an earlier member is already compared.
+                if target >= position:
                     self.compare(swap, member, result, *orbit[target])
+        # Bound the memory. A forgotten input is merely verified again.
         if len(self.verified) > MAX_VERIFIED:
             self.verified.clear()
         self.verified.update(positions)

@@ -57,14 +57,16 @@ class PredicateCheck(Equivariance):
             for slot, projection in predicate.observed.items():
                 self.projections.setdefault(slot, set()).add(projection)
         self.observe_images()
+        # By swap and scope: the renamed scope.
         self.scope_images = {
             swap: {scope: self.scope_image(swap, scope) for scope in self.by_scope}
             for swap in self.swaps
         }
-        # A *class* numbers the values of a slot that the predicates cannot tell apart.
+        # A slot with what the predicates see of its value -> the number of that class.
         self.class_numbers: dict[Hashable, int] = {}
-        self.classes: dict[int, int] = {}  # by value id
-        self.class_images: dict[int, list[int]] = {}  # [class][generator]
+        self.classes: dict[int, int] = {}  # value id -> class
+        self.class_images: dict[int, list[int]] = {}  # [class][swap] -> the renamed class
+        # The replacements for `predicates`, which verify each new input before they evaluate it.
         self.predicates = tuple(map(self.verifying, predicates))
 
     def observe_images(self) -> None:
@@ -74,6 +76,7 @@ class PredicateCheck(Equivariance):
         """
         slots = [*self.projections]
         for slot in slots:  # the list grows during the loop
+            # The branch limits survive a rebuild, so that request is stored among them.
             if WHOLE_VALUES + self.name in self.compiler.branch_limits:
                 self.projections[slot] = {None}
             for generator in self.symmetry.generators:
@@ -93,12 +96,15 @@ class PredicateCheck(Equivariance):
         """Return a predicate that verifies the orbit of its input before it evaluates it."""
         scope = frozenset(predicate.reads)
         intern = self.symmetry.intern
+        # By observed slot: its index among the predicate's arguments. Other slots cannot matter.
         positions = {slot: n for n, slot in enumerate(predicate.reads) if slot in self.projections}
 
         def call(function: Any, values: tuple[Any, ...]) -> Any:
             self.verify((scope, [intern(slot, values[n]) for slot, n in positions.items()]))
             return function(values)
 
+        # Engines cache results by projection. With classes as projections, an input that needs
+        # verifying is never answered from such a cache.
         def project(slot: Slot, value: Any) -> int:
             return self.class_of(intern(slot, value))
 
@@ -123,17 +129,19 @@ class PredicateCheck(Equivariance):
         then observes whole values; a branch limit carries that request.
         """
         swapped = self.symmetry.swapped
-        classes = dict[int, int]()
+        classes = dict[int, int]()  # value id -> class, for this orbit
         stack = [value_id]
         while stack:
             if (member := stack.pop()) not in classes:
                 slot, value = self.symmetry.values[member]
+                # Each projection `p` gives what a predicate sees. None means the whole value.
                 key = slot, *(member if p is None else p(value) for p in self.projections[slot])
                 classes[member] = self.class_numbers.setdefault(key, len(self.class_numbers))
                 stack += swapped[member]
         for member, number in classes.items():
             images = [classes[image] for image in swapped[member]]
             if self.class_images.setdefault(number, images) != images:
+                # Only the presence of the key matters, not the limit of 1.
                 raise BranchLimitExceeded(1, WHOLE_VALUES + self.name)
         self.classes |= classes
 

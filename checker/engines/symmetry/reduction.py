@@ -50,10 +50,12 @@ def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
         group = Symmetry(compiler.groups, compiler.automorphisms.values())
 
         def verifying(name: str, predicates: Sequence[Predicate]) -> tuple[Predicate, ...]:
+            # Any state can supply the slots that do not affect a predicate's result.
             filler = model.initial_states[0]
             return PredicateCheck(compiler, group, name, predicates, filler).predicates
 
         wrapped = (replace(p, predicates=verifying(p.name, p.predicates)) for p in model.properties)
+        # "within" is the name of the state constraint in error messages.
         learned[SYMMETRY] = group, tuple(wrapped), verifying("within", model.constraints)
     symmetry, properties, constraints = learned[SYMMETRY]
     hints = replace(model.hints, symmetry=symmetry)
@@ -66,6 +68,7 @@ def as_reduced(exploration: Exploration, model: Model) -> Exploration:
     The search visits one renaming of each state, so a step counts as fired if one that differs only
     in symmetric names has.
     """
+    # Longest first, so that the pattern matches "s10" rather than its prefix "s1".
     names = sorted(model.hints.symmetry.names, key=len, reverse=True)
     pattern = re.compile("|".join(map(re.escape, names)))
     unfired = {*exploration.unfired}
@@ -74,6 +77,7 @@ def as_reduced(exploration: Exploration, model: Model) -> Exploration:
         """Describe a step without the symmetric names, so that its images look the same."""
         if step.action == "partition":  # its groups are sorted, and may be exchanged
             return step.action
+        # "move" is the move's position in its list, which differs between counterparts.
         arguments = [(key, value) for key, value in step.arguments if key != "move"]
         return pattern.sub("", str([step.action, *arguments]))
 

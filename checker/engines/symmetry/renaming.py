@@ -63,11 +63,13 @@ class Swap:
             return renamed.with_clocks(self.timers(value.clocks))
         if kind is ResetTimer:
             return ResetTimer(self.timer(value.name))
+        # The frozen state or message of a class node.
         if isinstance(value, Digested):
             assert self.objects is not None
             return self.objects(self, value)
         if isinstance(value, str) and value in self.names:  # it would still address that node
             raise SymmetryUnavailable(f"the name {value!r} is a {kind.__name__}, not a plain str")
+        # A user's immutable record is copied. Any other value is opaque, and stays as it is.
         base = record_base(kind)
         return value if base is None else self.rebuild_record(value, base)
 
@@ -93,9 +95,10 @@ class Swap:
 @cache
 def record_base(kind: Any) -> type | None:
     """Return the built-in base of a class of immutable records, or None for any other class."""
+    # A record is hashable and compared by value. An enum's members must not be copied.
     if kind.__eq__ is object.__eq__ or kind.__hash__ is None or issubclass(kind, Enum):
         return None
-    if is_standard(kind):
+    if is_standard(kind):  # the standard library's classes are treated as opaque
         return None
     for base in (tuple, frozenset, object):
         try:

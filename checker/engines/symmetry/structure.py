@@ -38,10 +38,13 @@ class Automorphism:
         self.swap = swap
         self.functions: dict[int, Any] = {}  # by the address of a function move: its image
         self.origins: dict[RestartOrigin, RestartOrigin] = {}
+        # The channels that may reorder messages, and so are stored sorted.
         self.unordered = set() if layout.policy.is_fifo else {*layout.channels}
         self.require_invariant_links()
         net = layout.net
+        # A list or tuple among the moves is a sequence. A single move is a sequence of one.
         self.moves = self.match([m if isinstance(m, list | tuple) else [m] for m in net.moves])
+        # These moves need counterparts too, but no state refers to them by index.
         for repeatable in (net.may, net.settles):
             self.match([[move] for move in repeatable])
         self.accounts = self.match_crash_budgets()
@@ -97,6 +100,7 @@ class Automorphism:
         swap = self.swap
         if not isinstance(crashes, Mapping):
             return [0]
+        # The two swapped nodes must be allowed equally many crashes.
         if len({crashes.get(name, 0) for name in swap.names}) > 1:
             raise asymmetry(swap, f"crashes={dict(crashes)}", UNIFORM_HINT)
         names = sorted(crashes)
@@ -116,8 +120,10 @@ class Automorphism:
             if not candidates:
                 text = ", then ".join(map(move_text, sequence))
                 raise asymmetry(self.swap, f"the move {text} has no counterpart", UNIFORM_HINT)
+            # Equal sequences are paired in order, and each serves as an image only once.
             start = candidates.pop(0)
             permutation += range(start, start + len(sequence))
+        # Calls of a function move are verified against its counterpart, which must be unique.
         for move, image in zip(moves, map(moves.__getitem__, permutation), strict=True):
             if callable(move) and self.functions.setdefault(id(move), image) is not image:
                 raise SymmetryUnavailable(f"the move {move_text(move)} has several counterparts")
@@ -128,12 +134,14 @@ class Automorphism:
 
         The guess consists of the node that the function reads and the node names bound into it.
         """
+        # A partition is given by the directed links that it cuts, whatever its groups' order.
         if isinstance(move, Partition):
             return frozenset(move.directions())
         if isinstance(move, Move):
             return move
         slot = self.layout.move_input_slot(move)
         names = [v for v in bound_values(move) if type(v) is str and v in self.layout.nodes]
+        # A slot whose name is a string is a node's. Otherwise the move reads the environment.
         return (slot if isinstance(slot, str) else None, *names)
 
     def match_initial_states(self) -> None:
@@ -160,12 +168,14 @@ class Automorphism:
         Class nodes that differ only in the order of their dicts are not the user's mistake, so the
         search then goes on without the reduction.
         """
+        # The first slot in which the state differs from its image.
         slot = [*map(is_same, state, image)].index(False)
         name, source = (slot_label(self.layout.names[s]) for s in (slot, self.slots[slot]))
         actual, renamed = (
             value.node if isinstance(value, NodeState) else value
             for value in (state[slot], image[slot])
         )
+        # Only class nodes have variants. Those differ only in dict order, so any one will do.
         if hasattr(actual, "variants") and hasattr(renamed, "variants"):
             first, second = actual.variants[0], renamed.variants[0]
             if first.unordered_digest == second.unordered_digest:
@@ -183,6 +193,7 @@ def bound_values(function: Any) -> list[Any]:
     """Return what a partial application, default arguments or a closure supply to a function."""
     if isinstance(function, partial):
         return [*function.args, *function.keywords.values(), *bound_values(function.func)]
+    # A bound method or a callable object is supplied by the attributes of its instance.
     if not isfunction(function):
         return [*getattr(getattr(function, "__self__", function), "__dict__", {}).values()]
     defaults = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]

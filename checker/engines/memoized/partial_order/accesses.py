@@ -66,11 +66,12 @@ class AccessTable:
         self.step = step
         self.values = values
         self.selector = model.hints.dynamic_footprints.get((step.action, step.arguments))
+        # `cost` and `selector` each pair a slot with a function of its value.
         gates = [gate[0] for gate in (step.cost, self.selector) if gate is not None]
         if step.footprint.takes is not None:
             gates.append(step.footprint.takes)
         self.project = projection(tuple(gates))
-        self.cache: dict[Hashable, Accesses] = {}
+        self.cache: dict[Hashable, Accesses] = {}  # by the value ids of the gates
 
     def look_up(self, row: Row) -> Accesses:
         if (accesses := self.cache.get(key := self.project(row))) is None:
@@ -94,11 +95,13 @@ class AccessTable:
                 if isinstance(result, Footprint):
                     footprint = result
         takes = set() if footprint.takes is None else {footprint.takes}
+        # An empty channel disables the step.
         if any(not self.values[row[slot]] for slot in takes):
             return Accesses(access(READ, reads) | access(TAKE, takes) | access(WAIT, takes))
         appends = set(footprint.appends)
         # TAKE and APPEND commute only at opposite ends of a FIFO channel. Other uses are reads.
         reads |= {*footprint.reads, *(takes & appends)}
+        # `extend` is the append function of a FIFO channel.
         reads |= {slot for slot in takes | appends if self.slots[slot].append is not extend}
         modes = dict.fromkeys(takes, TAKE) | dict.fromkeys(appends, APPEND)
         modes |= dict.fromkeys(reads, WRITE)
@@ -121,12 +124,14 @@ class Visibility:
         self.memos = [memos[predicate] for predicate in predicates]
         # The predicates that may read further slots in states not yet seen.
         self.lazy = [memo for memo in self.memos if memo.unread]
+        # (slot, old value id, new value id) -> a mask of the writes to pseudo slots.
         self.changes = cache(self.find_changes)
 
     def learn_reads(self, row: Row) -> bool:
         """Return whether a predicate reads a slot in this state that it has not read before."""
         has_grown = False
         for memo in self.lazy:
+            # `columns` lists the slots read so far, and evaluating the predicate extends it.
             known = len(memo.columns)
             # The search reports an exception, unless it no longer evaluates the predicate.
             with suppress(Exception):

@@ -39,7 +39,8 @@ class ReducedSearch(ReferenceSearch):
         self.sets = sets
         self.began = full.began
         self.counterexamples.update(full.counterexamples)
-        self.initial_version = sets.version
+        self.initial_version = sets.version  # the pass is complete only if this stays current
+        # Counts of the states expanded, and of those that had several steps and postponed none.
         self.expanded = self.unreduced_states = 0
 
     def encode(self, state: State) -> Row:
@@ -54,7 +55,8 @@ class ReducedSearch(ReferenceSearch):
     def successors(self, i: int) -> Iterator[tuple[int, Row]]:
         """Yield the steps of a stubborn set, or all if it leads only to expanded states.
 
-        That is the cycle proviso: from any state, a path of increasing ids ends in a full one.
+        That is the cycle proviso, which keeps a step from being postponed forever: from any state,
+        a path of increasing ids ends in one in which all steps are explored.
         """
         row = self.states[i]
         try:
@@ -63,8 +65,9 @@ class ReducedSearch(ReferenceSearch):
             raise
         except Exception as cause:
             index = self.full.current_step
-            self.full.current_step = -1
+            self.full.current_step = -1  # no step is at fault any more
             failed = self.model.steps[index]
+            # Run the step again without memo tables, to report the reference explorer's error.
             error = self.full.reference_error(failed, row, cause)
             raise StepFailed(failed, index, *self.path(i), error) from cause
         selected = self.sets.select(row, successors)
@@ -123,6 +126,7 @@ def search_to_fixed_point(
         search = ReducedSearch(full, sets, max_states, max_depth)
         result = search.explore(observe)
         allowance -= len(search.states)
+        # Another pass helps only if this one learned something and was not cut short.
         is_final = sets.version == search.initial_version
         if is_final or result.interrupted or not search.is_exhausted() or allowance <= 0:
             return result

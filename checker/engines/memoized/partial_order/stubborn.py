@@ -23,10 +23,13 @@ class StubbornSets:
 
     def __init__(self, model: Model, values: list[Value], predicates: Sequence[Predicate]) -> None:
         self.model = model
+        # By step: a cache of the accesses that it makes in a given state.
         self.tables = [AccessTable(model, step, values) for step in model.steps]
+        # Makes all steps conflict that change what one of the `predicates` reads.
         self.visibility = Visibility(model.layout, values, predicates)
         self.is_node_step = [step.kind.is_node_step for step in model.steps]
         self.recorded = [0] * len(model.steps)  # each step's accesses so far
+        # (slot, mode) -> the steps that have been seen to make this access.
         self.steps_by_access: dict[tuple[Slot, int], int] = defaultdict(int)
         self.version = 0  # increases whenever the record grows
         self.conflicts = cache(self.find_conflicts)
@@ -50,6 +53,7 @@ class StubbornSets:
 
     def record(self, row: Row, successors: Mapping[int, Row]) -> list[int]:
         """Add each step's accesses in this state to the record, and return them."""
+        # A predicate that reads a new slot adds dependencies too.
         self.version += self.visibility.learn_reads(row)
         result = []
         for step, table in enumerate(self.tables):
@@ -62,6 +66,7 @@ class StubbornSets:
                         mask |= change | self.visibility.changes(slot, row[slot], after[slot])
             if unrecorded := mask & ~self.recorded[step]:
                 self.recorded[step] |= mask
+                # An access has the bit number slot * len(MODES) + mode.
                 for bit in set_bits(unrecorded):
                     self.steps_by_access[divmod(bit, len(MODES))] |= 1 << step
                 self.version += 1
@@ -90,9 +95,11 @@ class StubbornSets:
         steps = self.model.steps
         commute = self.model.hints.commute
         result = 0
+        # If the step has a cost, `cost[0]` is the slot of the budget that it charges.
         cost = steps[step].cost
         for bit in set_bits(accesses):
             slot, mode = divmod(bit, len(MODES))
+            # CONFLICTS lists the modes whose order relative to this one matters.
             for other_mode in CONFLICTS[mode]:
                 others = self.steps_by_access[slot, other_mode]
                 if cost is not None and slot == cost[0]:  # charges to one budget may commute

@@ -36,6 +36,7 @@ def is_reducible(model: Model) -> bool:
     """
     if model.constraints or any(step.guards for step in model.steps):
         return False
+    # The reduction does not preserve a network's liveness properties.
     return model.declares_quiescence or not any(p.kind in LIVENESS_KINDS for p in model.properties)
 
 
@@ -68,9 +69,11 @@ class ReductionTrial:
         limit = min(int(gain * STATES_PER_GAIN), full.max_states or MAX_REDUCED_STATES)
         limit = min(limit, MAX_REDUCED_STATES)
         result = search_to_fixed_point(full, sets, limit, full.max_depth, self.observe)
+        # The properties for which the reduced search has found a trace.
         traced = [name for name, verdict in result.verdicts.items() if path_of(verdict)]
         if result.interrupted or result.failed is not None:
             self.reduced = result
+        # The verdicts are settled, but the unreduced search may still find shorter traces.
         elif result.complete or (full.first and is_outcome_decided(full.model, traced)):
             self.reduced = result
             full.on_milestone = self.shorten
@@ -99,6 +102,7 @@ class ReductionTrial:
 
     def result(self, full: MemoizedSearch, unreduced: Exploration) -> Exploration:
         """Return the reduced search's result, with the traces that the unreduced one has found."""
+        # An unreduced search that ran to its end, or to a failing step, needs no other result.
         if self.reduced is None or unreduced.complete or unreduced.failed is not None:
             return unreduced
         shortest = {name: unreduced.verdicts[name] for name in full.counterexamples}
@@ -120,13 +124,15 @@ def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
 
 def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
     """Return the factor by which the reduction shrinks the levels that `full` has completed."""
+    # Skip the trial search if a cheap sample shows little reduction. A factor of 1 is no gain.
     if not prunes_sample(full, sets):
         return 1
     # `levels` holds the first state of each depth. The reduced search stops as soon as it is too
     # large for the minimum gain.
     states = full.levels[-1]
-    depth = len(full.levels) - 2
+    depth = len(full.levels) - 2  # that of the level being expanded
     result = search_to_fixed_point(full, sets, states // MIN_GAIN + 1, depth)
+    # The reduced search has caught Ctrl-C, which must end the unreduced one too.
     if result.interrupted:
         raise KeyboardInterrupt
     return states / max(1, result.counts.states)
@@ -141,6 +147,7 @@ def prunes_sample(full: MemoizedSearch, sets: StubbornSets) -> bool:
     # Record the whole sample first, so that every set is built from the same dependencies.
     for row, successors in sample.items():
         sets.record(row, successors)
+    # Count transitions without self-loops, which lead to no new state.
     explored = enabled = 0
     for row, successors in sample.items():
         explored += sum(successors[step] != row for step in sets.select(row, successors))

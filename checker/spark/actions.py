@@ -143,12 +143,14 @@ def run_with_progress(
         try:
             wait_for(thread, jobs, on_progress)
         finally:
+            # The thread is still alive only if the wait was cut short, as by Ctrl-C.
             deadline = monotonic() + CANCEL_TIMEOUT
             while thread.is_alive() and monotonic() < deadline:  # its job may not have started yet
                 with suppress(Exception):
                     jobs.cancel()
                 thread.join(POLL_SECONDS)
     if errors:
+        # Raise it inside this context, which reduces Spark's stack trace to one line.
         with spark_errors():
             raise errors[0]
     return results[0]
@@ -184,6 +186,7 @@ def task_slots(session: Any) -> int:
 
     Raises EngineSetupError if none does.
     """
+    # In local mode, such as "local[4]", there are no executors to wait for.
     if not is_connect(session) and session.sparkContext.master.partition("[")[0] == "local":
         return parallelism(session)
     deadline = monotonic() + EXECUTOR_TIMEOUT
@@ -214,5 +217,6 @@ def parallelism(session: Any) -> int:
         cpus = float(context.getConf().get("spark.task.cpus", "1"))
         return max(1, int(context.defaultParallelism / cpus))
     # Connect does not expose the number, but a range has that many partitions.
+    # The last row lies in the last partition, and partitions are numbered from 0.
     last_row = session.range(PROBE_ROWS).selectExpr("spark_partition_id()").tail(1)[0]
     return int(last_row[0]) + 1

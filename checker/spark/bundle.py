@@ -67,6 +67,7 @@ class BundleBuilder:
         self.visited: set[str] = set()  # names that `add_import` has seen
         self.patterns = set(strings)  # every string, as a glob pattern
         self.folder_names = set(self.patterns)  # the strings that are used as parts of a path
+        # Whether the code mentions an import function such as `import_module`.
         self.imports_dynamically = False
 
     def add_model(self, name: str, path: Path) -> None:
@@ -79,6 +80,7 @@ class BundleBuilder:
         if name in self.modules:
             return
         self.modules[name] = path
+        # Only the user's code is searched for file names, and only its imports must be available.
         if is_user_path(str(path)):
             self.scan_strings(path)
         for imported in imported_names(name, path):
@@ -96,6 +98,7 @@ class BundleBuilder:
             return
         self.visited.add(name)
         origin = getattr(find_module(name, self.search_path), "origin", None)
+        # The module is not installed, or is a namespace package, which has no file.
         if origin is None:
             return
         path = Path(origin).absolute()
@@ -137,6 +140,7 @@ class BundleBuilder:
                     for root in filter(is_user_path, self.search_path):
                         for suffix in (".py", "/__init__.py"):
                             self.add_matching_modules(root, pattern.replace(".", "/") + suffix)
+            # A computed name may be any module in the packages of the user's scanned files.
             for name, path in list(self.modules.items()):
                 if path in self.scanned:
                     self.add_matching_modules(import_root(name, path), f"{top_level(name)}/**/*.py")
@@ -183,6 +187,7 @@ class BundleBuilder:
         ]
         # Code that is pickled by value needs its source only for tracebacks.
         contents |= {path: path.read_bytes() for path in self.scanned - contents.keys()}
+        # Executors get empty placeholders for these, so that reading one is reported.
         nearby = {path for folder in folders for path in list_files(folder)}
         omitted = {str(path) for path in (nearby | named) - contents.keys()}
         return Bundle(
@@ -227,6 +232,7 @@ def list_files(folder: Path) -> list[Path]:
 
     Hidden entries, `__pycache__` and folders of sweep results are skipped.
     """
+    # The first entry is the folder itself, which is left out of the result.
     entries = [folder]
     for entry in entries:  # the list grows during the loop
         if len(entries) > MAX_LISTED_FILES:
@@ -251,6 +257,7 @@ def small_library_files(origin: Path) -> list[Path]:
 
 def is_specific(pattern: str) -> bool:
     """Return whether a string can be a relative path, and is more than wildcards and dots."""
+    # A very long string is taken for text, and not for a file name.
     is_path = len(pattern) < 200 and pattern.isprintable() and not os.path.isabs(pattern)
     return is_path and any(map(str.isalnum, pattern))
 

@@ -79,6 +79,7 @@ def translate_spark_error(error: BaseException) -> Exception:
         return ShippingError(message)
     if kind == VersionMismatchError.__name__:
         return EngineSetupError(message)
+    # "executors have" occurs in the messages about a missing module or another Python version.
     is_misconfigured = any(
         marker in summary for marker in (VersionMismatchError.__name__, "executors have")
     )
@@ -121,6 +122,7 @@ def summarize_error(error: BaseException) -> str:
         match = re.search(pattern, text, re.DOTALL)
         if match is not None:
             return hint.format(*match.groups())
+    # Py4J prints the Java exception after ": ", and then each nested one after "Caused by: ".
     causes = re.findall(r"^(?:\s*Caused by)?: (.*)$", text, re.MULTILINE)
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     summary = (

@@ -145,6 +145,7 @@ class Gateway:
         slow down long-running Java code.
         """
         self.log = scratch / "java.log"
+        # The JVM writes its port and secret to this file once it is listening.
         connection_file = scratch / "gateway"
         (scratch / "log4j2.properties").write_text(LOG4J_CONFIG, encoding="utf-8")
         environment = {
@@ -198,12 +199,14 @@ class Gateway:
             line.strip()
             for line in self.log.read_text(encoding="utf-8", errors="replace").splitlines()
         ]
+        # Skip stack frames ("at ", "..."), and notices that do not explain a failure.
         relevant = [
             line
             for line in lines
             if line
             and not line.startswith(("at ", "...", "Picked up", "WARNING", *BOILERPLATE_PREFIXES))
         ]
+        # If no line is marked as an error, any remaining line will do.
         reasons = [
             line for line in relevant if re.match(r"(Exception|Error|Caused by|ERROR)\b", line)
         ] or relevant

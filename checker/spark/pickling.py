@@ -60,6 +60,8 @@ class PickledObject:
 
         with project.imports():
             try:
+                # `modules` maps names to the user's modules that were copied into the pickle.
+                # `class_names` maps each copied class to its qualified name.
                 value, modules, class_names = Unpickler(io.BytesIO(self.content)).load()
             except Exception as error:
                 raise ShippingError(
@@ -84,6 +86,7 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         super().__init__(self.output)  # type: ignore[no-untyped-call,unused-ignore]
         self.builder = builder
         self.by_value = by_value
+        # The files and their folders, whose paths are translated on the executor.
         self.paths = {path for file in files for path in (file, os.path.dirname(file))} - {os.sep}
         # The qualified name of each class that was pickled by value, which cloudpickle drops.
         self.class_names: dict[type, str] = {}
@@ -126,6 +129,7 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         """Report the strings and imports of a user's function, including its nested code."""
         namespace = function.__globals__
         builder = self.builder
+        # Executors already have roamcheck and the standard library.
         if top_level(namespace.get("__name__") or "") in {"roamcheck", *sys.stdlib_module_names}:
             return
         if os.path.isfile(file := namespace.get("__file__") or ""):
@@ -133,6 +137,7 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         codes = [function.__code__]
         for code in codes:  # the list grows during the loop
             codes += [const for const in code.co_consts if isinstance(const, CodeType)]
+            # A file name may be a constant of the code, or the value of a global that it reads.
             values = [*code.co_consts, *map(namespace.get, code.co_names)]
             builder.patterns.update(str(item) for item in values if isinstance(item, str | Path))
             builder.imports_dynamically |= any(map(DYNAMIC_IMPORT.match, code.co_names))
@@ -176,6 +181,7 @@ def user_modules_by_value(model_module: str) -> Iterator[set[str]]:
     """Make cloudpickle copy the user's modules and the model's package, and yield their names."""
     modules = {}
     for name, module in list(sys.modules.items()):
+        # Skip what executors already have, proxy objects, and modules listed under an alias.
         if (
             top_level(name) in NEVER_SHIPPED
             or type(module) is not ModuleType
@@ -187,6 +193,7 @@ def user_modules_by_value(model_module: str) -> Iterator[set[str]]:
         if file.endswith(".py") and is_own:
             modules[name] = module
     registry: Any = cloudpickle
+    # Afterwards, unregister only the modules that the caller had not registered.
     added = modules.keys() - registry.list_registry_pickle_by_value()
     for name in added:
         registry.register_pickle_by_value(modules[name])
@@ -225,6 +232,7 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
                 break
             files = {*bundle.files}
             class_names = pickler.class_names
+    # `stable` is the pickle without its random parts, so that equal code gets an equal digest.
     content = stable = pickler.output.getvalue()
     for cls in class_names:  # these identifiers are random
         stable = stable.replace(CLASS_IDS[cls].encode(), b"")

@@ -69,6 +69,7 @@ def spark_session(
     """
     overrides = dict(properties or {})
     master = master or overrides.pop("spark.master", None) or overrides.pop("spark.remote", None)
+    # A Spark Connect URL always gets a new session, even if another is active.
     if session is None and not (master or "").startswith(CONNECT_SCHEME):
         session = active_session()
     master = master or (os.environ.get("SPARK_REMOTE") if session is None else None)
@@ -115,6 +116,7 @@ def require_matching_session(
     if is_stopped(session):
         raise UsageError("the SparkSession has been stopped; pass a running one")
     current = "Spark Connect" if is_connect(session) else str(session.sparkContext.master)
+    # Compare in one spelling: "local[2]" and "local[2,4]" (four task attempts) are the same.
     if master is not None and with_retries(master) != with_retries(current):
         raise UsageError(
             f"--master {public_url(master)}: this process has a SparkSession on {current}; omit"
@@ -168,6 +170,7 @@ def classic_session(
     name. `fast_start` trades the JVM's peak speed for start-up time.
     """
     submitted = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started the JVM
+    # None keeps the master that spark-submit was given.
     url = None if submitted and master is None else with_retries(master or DEFAULT_MASTER)
     spark_home()  # reports a missing pyspark first
     if url is not None:
@@ -234,6 +237,7 @@ def start_session(
     with suppress(AttributeError):
         server = session.sparkContext._accumulatorServer
         server.handle_error = lambda *_: None  # type: ignore[method-assign]
+    # A JVM that this process started already has a quiet logging configuration.
     if gateway is None:
         session.sparkContext.setLogLevel("ERROR")
     return session
@@ -242,6 +246,7 @@ def start_session(
 @contextmanager
 def preserve_sigint_handler() -> Iterator[None]:
     """Restore the SIGINT handler on exit, because PySpark installs its own."""
+    # Only the main thread may set a signal handler.
     is_main_thread = threading.current_thread() is threading.main_thread()
     before = signal.getsignal(signal.SIGINT) if is_main_thread else None
     try:
@@ -306,6 +311,7 @@ def default_properties(master: str | None, scratch: Path) -> dict[str, str]:
         properties[f"spark.executorEnv.{DRIVER_VARIABLE}"] = DRIVER_ID
     if is_loopback(master):
         properties |= {"spark.driver.host": "127.0.0.1", "spark.driver.bindAddress": "127.0.0.1"}
+    # The sockets are created in that folder, and the length of their paths is limited.
     if len(str(scratch)) <= MAX_SOCKET_DIR_LENGTH:
         properties["spark.python.unix.domain.socket.enabled"] = "true"  # lowers per-task overhead
     return properties
@@ -353,6 +359,7 @@ def validate_master(master: str) -> None:
     scheme = re.match(r"spark://|sc://|k8s://(?:https?://)?", master)
     if scheme is None:
         return
+    # Kubernetes, the only other scheme, uses the HTTPS port.
     default_port = DEFAULT_PORTS.get(scheme[0], "443")
     detail = ""
     for address in master[scheme.end() :].rstrip("/").split(","):  # one reachable master suffices

@@ -87,6 +87,7 @@ class ShippedObject(ShippedTarget):
         return ShippedObject, (self.digest, self.pickled)
 
     def load(self, **options: Any) -> System:
+        # On the driver, the object itself is still at hand.
         if self.original is not None or self.pickled is None:
             return loader.load(self.original, **options)
         value, project = self.pickled.restore()
@@ -129,12 +130,15 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     if isinstance(target, System):
         return ship_system(target)
+    # Only Python models take parameters, so this is a TOML scenario.
     if not loader.takes_params(target):
         scenario = loader.read_scenario(target)
         file = target if isinstance(target, str) else None
         return ShippedScenario(json_digest(as_data(scenario)), scenario, file)
+    # A function or network object is pickled. "FILE.py:NAME" is sent as files.
     if not isinstance(target, str):
         return ship_object(target, strings_in(params))
+    # The project is the model's file together with the modules that it imports.
     project = loader.locate(target)[0]
     with loader.model_errors(target):
         project.import_model()  # it may extend sys.path
@@ -153,6 +157,7 @@ def ship_system(system: System) -> ShippedSystem:
     if not isinstance(system, NetworkSystem):
         target = ShippedScenario(str(system.digest()), system, system.file)
     elif system.project is not None and system.file and is_reloadable(system, system.project):
+        # Build "FILE.py:NAME", whether or not the user's target included the name.
         file = f"{loader.split_target(system.file)[0]}:{system.name}"
         target = ship_file(file, system.project, strings_in([system.params]))
         settings = (
@@ -161,6 +166,7 @@ def ship_system(system: System) -> ShippedSystem:
             {name: getattr(system, name) for name in ("file", "selected", "overrides_losses")},
         )
     else:
+        # The driver's import state cannot travel. The executor sets up its own.
         with system.imports():
             shipped = ship_object(replace(system, project=None, import_context=None), ())
         target = replace(shipped, original=system)
@@ -196,6 +202,7 @@ def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedF
         fallback_roots=[*filter(is_user_path, builder.search_path)],
         files={name: str(path) for name, path in files.items() if name in project.sources},
     )
+    # The last item is the NAME of the target, since one file may define several models.
     digest = json_digest([bundle.digest, project.module_name, loader.split_target(target)[1]])
     return ShippedFile(digest, target, layout, bundle)
 

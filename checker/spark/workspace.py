@@ -66,8 +66,10 @@ class Workspace:
     @contextmanager
     def activate(self) -> Iterator[None]:
         """Resolve imports and relative paths here. Raises ShippingError if one was not shipped."""
+        # Blocks may be nested. Only the outermost one forgets an earlier failure.
         if self not in _active:
             self.failure = None
+        # This object is an import hook, and the audit hook for `open` consults `_active`.
         sys.meta_path.insert(0, self)
         _active.append(self)
         try:
@@ -97,6 +99,7 @@ class Workspace:
             return PathFinder.find_spec(name, [self.path(self.bundle.packages[name])])
         others = (finder for finder in sys.meta_path if not isinstance(finder, Workspace))
         if name in self.bundle.libraries and not any(f.find_spec(name, path) for f in others):
+            # Installing part of a shipped package would not help: the shipped package hides it.
             is_part = top_level(name) in self.bundle.packages
             action = "move it to a separate package, installed" if is_part else "install it"
             self.fail(
@@ -126,6 +129,7 @@ class Workspace:
 
 def open_workspace(bundle: Bundle) -> Workspace:
     """Return the original files if they are unchanged and Spark is local, or else a copy."""
+    # True in the driver itself, and in the workers of local mode, which get the driver's ID.
     is_local = bundle.driver_id in (DRIVER_ID, os.environ.get(DRIVER_VARIABLE))
     if is_local and (original := Workspace(bundle)).is_intact():
         return original

@@ -38,6 +38,7 @@ class ClusterStore(Store):
         with self.translating_errors():
             frame = self.frame().select(*columns or ["*"])
             table = run_with_progress(self.session, frame.toArrow)
+        # Convert a few rows at a time, since Python objects take more memory than Arrow data.
         for batch in table.to_batches(256):
             yield from batch.to_pylist(maps_as_pydicts="strict")
 
@@ -171,6 +172,7 @@ class CachedStore(ClusterStore):
 
     def merge(self) -> DataFrame:
         """Return all rows as one cached DataFrame, which its `unpersist()` releases."""
+        # Cache the union as a new last part. The others stay until `release`.
         if len(self.parts) != 1:
             run_with_progress(self.session, lambda: self.write(self.frame()))
         return self.parts.pop()

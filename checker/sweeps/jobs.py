@@ -42,6 +42,7 @@ class JobList:
     """Jobs in compressed blocks, so that a long plan takes little of the driver's memory."""
 
     def __init__(self, jobs: Iterable[Job]) -> None:
+        # Each is a pickled list of up to BLOCK_JOBS jobs, compressed at zlib's fastest level.
         self.blocks: list[bytes] = []
         self.length = 0
         for block in batched(jobs, BLOCK_JOBS):
@@ -106,6 +107,8 @@ def make_chunks(jobs: Iterable[Job], slots: int) -> list[list[Job]]:
     """
     ordered = sorted(jobs, key=lambda job: -job.cost)
     remaining = sum(job.cost for job in ordered)
+    # A chunk gets 1/`shares` of the remaining seconds. The lower limit keeps Spark's cost per task
+    # small, but gives way in a short sweep, so that every slot still gets work.
     shares = slots * CHUNKS_PER_SLOT
     smallest = min(MIN_CHUNK_SECONDS, remaining / shares)
     chunks: list[list[Job]] = []

@@ -85,6 +85,7 @@ class LocalStore(Store):
             self.claim(current, resume)
         elif not store.is_same_release(stored):
             self.archive(SWEEP_ENTRIES, current, resume)
+        # Without stored rows there is nothing to lose, so the inputs may differ.
         elif self.files():
             store.require_same_inputs(self.location, stored, current, resume)
             self.superseded()  # reports a damaged file before any work
@@ -117,6 +118,7 @@ class LocalStore(Store):
     def archive(self, entries: Sequence[str], manifest: Mapping[str, Any], resume: bool) -> None:
         """Move another release's results to a subfolder. Raises FileError without `resume`."""
         noun = store.noun_for(manifest)
+        # The empty stored inputs match no version, so the results are never reused.
         reuse_or_archive(self.path, {}, manifest["asked"], kind=noun, files=entries, resume=resume)
 
     # ---- reading ---------------------------------------------------------------------------------
@@ -178,6 +180,7 @@ class LocalStore(Store):
             or re.search(r"[:\\]|[^ -~]", self.location)
         ):
             return False
+        # In local mode, the executors run on this machine. Otherwise a Spark job must ask them.
         if re.fullmatch(r"local(\[.*\])?", str(self.session.sparkContext.master)):
             return True
         return is_seen_by_executors(self.session, self.slots, self.mark())

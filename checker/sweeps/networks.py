@@ -129,5 +129,6 @@ def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None]
     for point in points:
         for world in worlds or [None]:
             if (key := signature(digest, point, world)) not in keys:
+                # Jobs are numbered from 0, without gaps for the duplicates.
                 yield Job(key, number=len(keys), payload=(point, world))
                 keys.add(key)

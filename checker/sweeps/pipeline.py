@@ -60,10 +60,12 @@ def run_jobs(
             assert isinstance(store, LocalStore)
             run_in_process(store, pending, execute, on_progress)
         elif pending:
+            # Fail here with a clear message, which PySpark's own pickling would garble.
             require_picklable(execute)
             run_on_spark(store.session, store, pending, execute, on_progress)
             require_rows(store, pending)
     finally:
+        # Remove temporary files and the rows that a retry has superseded.
         store.tidy()
 
 
@@ -73,6 +75,7 @@ def pending_jobs(store: Store, jobs: Iterable[Job]) -> JobList:
         row["job"]: None if row["error"] is None else row["attempt"] + 1
         for row in store.rows(["job", "attempt", "error"])
     }
+    # A job without a row is on its first attempt.
     return JobList(
         replace(job, attempt=attempt) for job in jobs if (attempt := next_attempts.get(job.key, 1))
     )

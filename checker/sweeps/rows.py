@@ -91,6 +91,7 @@ class JobChecker(ABC):
         try:
             return row | self.columns(self.run(job))
         except Exception as error:
+            # A RoamcheckError means invalid input. Any other exception is a fault of the checker.
             code = ExitCode.USAGE if isinstance(error, RoamcheckError) else ExitCode.UNDECIDED
             return row | error_columns(describe_job_error(error), code)
 
@@ -101,6 +102,7 @@ class JobChecker(ABC):
             result = check_system(system, options=options)
         else:
             result = search_system(system, self.limits.sampling(job.seed))
+        # The engine has caught Ctrl-C. Raise it again, so that no partial result is stored.
         if result.stats.interrupted:
             raise KeyboardInterrupt
         return result
@@ -132,11 +134,13 @@ def result_columns(result: Result) -> Row:
         "warnings": list(result.warnings),
         "result": json.dumps(record),
     }
+    # The configuration could not be checked at all, so it has no counts.
     if (reason := result.system.why_not_applicable()) is not None:
         return row | {"outcome": "not-applicable", "warnings": [reason]}
     required_statuses = {prop.status for prop in result.properties.values() if prop.required}
     if required_statuses == {"not-applicable"}:
         row["outcome"] = "not-applicable"
+    # A counterexample of the engine failed to replay, so the result cannot be trusted.
     if result.disagreements:
         row |= error_columns("; ".join(result.disagreements), result.exit_code)
     # An exhaustive check and a random search have different counts.
@@ -168,6 +172,7 @@ def violation_entry(system: System, name: str, prop: PropertyResult) -> Row:
         "values": dict(violation.values),
         # Equal for the violations of the same part (conjunct) of one property of one model.
         "cause": signature(system.name, name, violation.conjunct),
+        # The pseudocode lines at fault, which only a sweep of scenarios fills in.
         "cause_lines": [],
         "trace": prop.trace.dumps(),
     }

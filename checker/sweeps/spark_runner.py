@@ -83,6 +83,7 @@ def run_wave(
         chunks = make_chunks(jobs, slots)
         run_with_progress(session, lambda: store.write(compute(chunks, mark)), on_progress)
 
+    # A URI or Spark's cache is within reach of every executor.
     if not isinstance(store, LocalStore):
         return write(mark=None)
     if store.is_shared:
@@ -113,6 +114,7 @@ def run_concurrently(
     A single action would not do: `collect` delivers nothing before the last task has ended, and
     `toLocalIterator` runs only two tasks at a time.
     """
+    # More threads than slots, so that a task is already waiting when a slot becomes free.
     pool = ThreadPoolExecutor(min(MAX_FETCH_THREADS, max(MIN_FETCH_THREADS, 2 * slots)))
     with defer_interrupts():  # each thread sees the interrupt, and cancels its own action
         try:
@@ -122,6 +124,7 @@ def run_concurrently(
                 finished, running = wait(running, POLL_SECONDS, FIRST_EXCEPTION)
                 check_interrupt()
                 for future in finished:
+                    # Raises the action's exception, if any.
                     future.result()
         finally:
             pool.shutdown(cancel_futures=True)
@@ -135,6 +138,7 @@ def job_frame(session: SparkSession, chunks: Chunks) -> DataFrame:
         for job in chunk
     ]
     jobs = session.createDataFrame(pa.Table.from_pylist(rows))
+    # One partition needs no join.
     if len(chunks) == 1:
         return jobs.coalesce(1)
     # Unlike `repartition`, a broadcast join needs no shuffle and never merges two chunks.

@@ -34,6 +34,7 @@ def parse_location(out: str | os.PathLike[str]) -> Path | str:
     scheme, host, path = match.groups()
     if not isinstance(out, str):  # Path() has collapsed the slashes before the host
         raise FileError(f"{printable(text)}: pass a URI as a string, not as a Path")
+    # Such a URI, as for HDFS or S3, is left for Spark to resolve.
     if scheme.lower() != "file":
         if not host and not path.strip("/"):
             raise FileError(f"{printable(text)}: the URI names no folder")

@@ -102,6 +102,7 @@ def parse_manifest(text: str, where: str) -> dict[str, Any]:
         raise FileError(f"{where}: cannot be read: expected a JSON object; name another folder")
     marker = manifest.get("format")
     asked = manifest.get("asked")
+    # Test this first, so that a later release's folder is not reported as damaged.
     reject_newer(Path(where), marker, asked.get("version") if isinstance(asked, dict) else None)
     if marker not in FORMATS:
         raise FileError(

@@ -68,6 +68,7 @@ def run_phases(plan: Plan, store: Store, on_progress: ProgressCallback) -> None:
             plan.execute,
             lambda text: on_progress(f"explore: {text}"),
         )
+        # Random searches follow only the exhaustive checks that ended incomplete.
         if plan.limits.seeds and (searches := JobList(search_jobs(plan, store))):
             run_jobs(store, searches, plan.execute, lambda text: on_progress(f"search: {text}"))
     except BaseException:
@@ -185,6 +186,7 @@ def count_outcomes(store: Store) -> Outcomes:
         phase = counts.explored if row["seed"] is None else counts.searched
         phase[row["outcome"]] += 1
         counts.exit_code = worst([counts.exit_code, ExitCode(row["exit_code"])])
+        # Invalid input is listed apart from other errors. "place" is the model's file or origin.
         if row["exit_code"] == ExitCode.USAGE:
             counts.rejected.append((row["place"], row["error"]))
         elif row["error"] is not None:

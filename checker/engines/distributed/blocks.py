@@ -48,10 +48,12 @@ def packing_for(widths: bytes) -> Packing:
     free_bits: list[int] = [64]
     word, shift = [], []
     for width in widths:
+        # The first word with room, or else a new one.
         index = next((w for w, free in enumerate(free_bits) if free >= width), len(free_bits))
         if index == len(free_bits):
             free_bits.append(64)
         word.append(index)
+        # A slot with one value needs no bits. In a full word, its shift would otherwise be 64.
         shift.append(64 - free_bits[index] if width else 0)
         free_bits[index] -= width
     mask = [(1 << width) - 1 for width in widths]
@@ -101,6 +103,7 @@ class Block:
 
     def take(self, indices: Integers | slice) -> Block:
         """Return a block with only the selected states."""
+        # Only shuffled successors have flags. Stored blocks have an empty array.
         flags = self.flags[indices] if len(self.flags) else self.flags
         return Block(
             fingerprints=self.fingerprints[indices],
@@ -116,6 +119,8 @@ class Block:
 def block_from_columns(columns: Mapping[str, Any]) -> Block:
     """Deserialize the output of `Block.to_columns`. Raises CorruptDataError."""
     try:
+        # The column "prints" holds fingerprints, "base" the number of cluster-wide value IDs per
+        # slot, and "extra" the serialized values that have no such ID.
         fingerprints, labels, words = (
             np.frombuffer(columns[name], np.uint64).copy() for name in ("prints", "labels", "words")
         )
@@ -181,6 +186,7 @@ def decode_block(block: Block, value_ids: ValueIdMap) -> StateVectors:
         block.shared_counts.tolist(), block.extra_values, block.widths
     )
     layout = packing_for(block.widths)
+    # Use the narrower type while the IDs fit and leave its largest value unused.
     dtype = np.uint16 if len(value_ids.tables.values) < 1 << 16 else np.uint32
     rows = np.empty((len(block), len(block.widths)), dtype)
     kernels.unpack(block.words, layout.word, layout.shift, layout.mask, local_ids, offsets, rows)
@@ -200,6 +206,7 @@ def concatenate_blocks(blocks: Sequence[Block]) -> Block:
         np.concatenate([getattr(block, name) for block in blocks])
         for name in ("fingerprints", "labels", "flags")
     )
+    # With equal bit widths and no inline values, the packed words need no translation.
     if all(block.widths == first.widths and not block.extra_values for block in blocks):
         return Block(
             fingerprints=fingerprints,
@@ -224,12 +231,14 @@ def concatenate_blocks(blocks: Sequence[Block]) -> Block:
     layout = packing_for(widths)
     words = []
     for block in blocks:
+        # This block already has the IDs and bit layout of the result.
         if block.widths == widths and not block.extra_values:
             words.append(block.words)
             continue
         id_map = [[*range(count)] for count in shared_counts]  # [slot][old ID] -> new ID
         for value in block.extra_values:
             id_map[value.slot].append(merged_ids[value.slot, value.key])
+        # The kernel takes `id_map` as one flat array, with the offset at which each slot begins.
         offsets = np.cumsum([0, *map(len, id_map)])[:-1].astype(np.int64)
         old_layout = packing_for(block.widths)
         words.append(np.zeros((len(block), layout.words), np.uint64))

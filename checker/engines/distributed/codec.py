@@ -56,6 +56,7 @@ class ValueCodec:
                 return data
         except ModelError:  # it has a more specific reason
             raise
+        # These all mean that the value cannot be copied, which is reported below.
         except (TypeError, ValueError, RecursionError, UnsupportedState, CorruptDataError):
             pass
         shown = repr(value.node if isinstance(value, NodeState) else value)[:MAX_SHOWN]
@@ -79,6 +80,7 @@ class ValueCodec:
         that are compared by address are referred to by name.
         """
         kind: type = type(value)
+        # An atom, such as an int or a string, is its own term.
         if kind in ATOMS:
             return value
         if kind is bool:
@@ -87,9 +89,11 @@ class ValueCodec:
             return forms.FLOAT, forms.DOUBLE.pack(value)
         if kind is tuple or class_layout(kind).kind is tuple:
             return forms.TUPLE, tuple(map(self.term, value))
+        # A snapshot of a mutable node or message, which is identified by a hash of its content.
         if isinstance(value, Digested):
             return DIGESTED, value.digest, self.digested_content(value)
         if isinstance(value, Enum):
+            # A combination of flags is not a named member, so it is sent as its value.
             member = value._value_ if isinstance(value, Flag) else value._name_
             return forms.ENUM, self.symbols.name(kind), member
         if is_symbol(value):
@@ -103,11 +107,13 @@ class ValueCodec:
         name of an attribute in `__slots__` begins with a dot.
         """
         kind: type = type(value)
+        # The adapter reads the built-in content, such as the items of a subclass of `list`.
         layout = class_layout(kind)
         adapter = layout.adapter
         # Reading other objects may fail, and `ValueThawer` refuses them anyway.
         parts = adapter.read(value) if adapter.read and is_plain_data(layout) else ()
         content = [*map(self.term, parts)]
+        # The iteration order of a set differs between processes.
         if adapter.style == forms.SET:
             content.sort(key=form_bytes)
         stored = attributes(value) if layout.has_dict or layout.slots else {}
@@ -133,6 +139,7 @@ class ValueThawer(Thawer):
 
     def __init__(self, term: Term, codec: ValueCodec) -> None:
         self.codec = codec
+        # The base class takes a table of terms. This one has no links, so it is the only entry.
         super().__init__((term,), codec.symbols, sets={})
 
     def values(self, terms: Iterable[Term]) -> list[Any]:

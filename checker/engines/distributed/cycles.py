@@ -48,6 +48,8 @@ MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
 def check_cycles(search: DistributedSearch) -> Cycles:
     """Check termination: look for a fair cycle of protocol (not environment) steps."""
+    # A change is the effect of a step: (slot, old value's key, new value's key) for each slot that
+    # it writes. A cycle must undo each of its changes.
     changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
@@ -56,16 +58,19 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     deltas = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
+    # With few changes, it pays to skip the states in which none of them applies.
     prefilter = tuple(changes) if len(changes) <= MAX_PREFILTER_CHANGES else None
     frontiers = tuple(map(tuple, search.frontiers))
     reports = search.cluster.scan(
         EdgeScan(search.make_job(0), frontiers, np.array(deltas, np.uint64), prefilter)
     )
     raise_reported(reports)
+    # `report["edges"]` is the (name, size) of a file of edges.
     files = [str(search.folder / report["edges"][0]) for report in reports]
     fingerprints, depths, labels = states_on_cycles(
         search, files, sum(report["count"] for report in reports)
     )
+    # Delete the files of edges, which the checkpoint does not list.
     search.manifest.remove_unlisted(search.live_files())
     if not len(fingerprints):
         return no_cycles()
@@ -122,6 +127,7 @@ def states_on_cycles(
     no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
     if not files:
         return no_states
+    # Too many for the driver: let Spark first drop edges that cannot lie on a cycle.
     if edge_count > MAX_DRIVER_EDGES:
         table = search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
     else:
@@ -129,6 +135,7 @@ def states_on_cycles(
     source, target, label, depth = (table[name].to_numpy() for name in columns)
     if not len(source):
         return no_states
+    # Number the states by fingerprint. `first` is the index of one outgoing edge of each.
     states, first, source_index = np.unique(source, return_index=True, return_inverse=True)
     positions = np.searchsorted(states, target)
     # A state without outgoing edges lies on no cycle.
@@ -137,6 +144,7 @@ def states_on_cycles(
     source_index = source_index[has_successor][order]
     target_index = positions[has_successor][order]
     component = scc.components(source_index, target_index, len(states))
+    # A state is on a cycle if its strongly connected component has another state.
     cyclic = np.bincount(component, minlength=1)[component] > 1
     cyclic[source_index[source_index == target_index]] = True  # self-loops
     selected = first[cyclic]
@@ -166,6 +174,7 @@ def load_state_vectors(
             if file is None or not len(wanted):
                 continue
             for block in read_frontier(search.folder, file):
+                # A label above all of this block's gets the position `len(block)`, hence the clamp.
                 positions = np.searchsorted(block.labels, labels[wanted])
                 in_block = (positions < len(block)) & (
                     block.labels[np.minimum(positions, len(block) - 1)] == labels[wanted]
@@ -188,11 +197,13 @@ def protocol_edges(search: CompiledSearch, rows: StateVectors, fingerprints: U64
     for lo in range(0, len(rows), BLOCK_STATES):
         batch = states.part(lo, lo + BLOCK_STATES)
         n = len(batch)
+        # The ones ask for all enabled steps of each state, without partial-order reduction.
         search.expand(batch, np.ones(n, np.uint8))
         candidates = search.candidates
         row, indices = candidates.by_row(n)
         step = candidates.step[indices]
         successors = candidates.fingerprints[indices, 0]
+        # Find each successor among `rows`. For an absent one, the fingerprint there differs.
         ranks = np.searchsorted(fingerprints[order], successors)
         positions = order[np.minimum(ranks, len(fingerprints) - 1)]
         inside = is_protocol_step[step] & (fingerprints[positions] == successors)

@@ -85,6 +85,7 @@ def open_cluster(
                     defaults=SETTINGS,
                 )
             )
+            # Spark Connect hides its master, so it counts as a remote cluster.
             master = "" if is_connect(session) else str(session.sparkContext.master)
             if options.folder is None and not master.startswith("local"):
                 raise EngineSetupError(
@@ -142,6 +143,7 @@ def run_search(
     cycles: Cycles | Unknown = no_cycles()
     try:
         with defer_interrupts():
+            # A limit, a violation or a failed step ends the search, but is not an error.
             with suppress(StopSearch):
                 search.explore(observe)
                 is_exhausted = True
@@ -149,6 +151,7 @@ def run_search(
         complete = is_exhausted
     except CorruptDataError as error:
         raise CheckpointError(f"{error}; start again in another folder") from None
+    # The model needs more steps than it was built with. The caller rebuilds it and starts again.
     except RebuildModel:
         search.manifest.discard()  # its step indices belong to the old model
         raise
@@ -159,6 +162,8 @@ def run_search(
     result = make_exploration(
         search, cycles, complete=complete, interrupted=interrupted, stopped=stopped
     )
+    # For a user's network, add "did not finish" if it ended early for no stated reason. The empty
+    # string says that no growing part of the state is known.
     return result if search.model.declares_quiescence else with_diagnosis(result, "")
 
 
@@ -173,9 +178,12 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
 
     if search.model.declares_quiescence:
         return check_cycles(search) if is_exhausted else no_cycles()
+    # A step raised, or the user asked to stop at the first violation: the outcome is decided.
     if search.failed is not None or search.is_at_first_violation():
         return no_cycles()
     try:
+        # The zeros are the numbers of unfair and of waiting cycles, which this check does not
+        # count.
         return Cycles(0, 0, check_on_driver(search))
     except MemoryError:
         size = f"{max(1, required_bytes(search) >> 20):,} MB"
@@ -207,6 +215,7 @@ def make_exploration(
         waiting_cycles=cycles.waiting,
     )
     counterexamples = search.counterexamples()
+    # Add the liveness counterexamples, and get the names of those not proved shortest.
     not_shortest = cycles.liveness.merge_into(counterexamples)
     verdicts = decide_verdicts(
         model,
@@ -222,6 +231,7 @@ def make_exploration(
         if prop.kind in RECURRENCE_KINDS:
             verdicts[prop.name] = Unknown(NO_RECURRENCE)
         elif prop.kind in LIVENESS_KINDS and isinstance(outcome, Unknown):
+            # The liveness check did not run, but a finite counterexample is still valid.
             if prop.name in counterexamples:
                 not_shortest |= {prop.name}  # a lasso may be shorter
             else:

@@ -86,17 +86,22 @@ class Expander:
         """
         self.search.failed = None
         self.search.violations = {}
+        # `active` says, by property index, whether the property is still checked.
         self.search.active[:] = 1
         self.search.active[list(violated)] = 0
         self.quiescence = self.search.quiescence = QuiescenceChecker(self.model)
+        # The checker skips a property that has an entry. The 0 stands for a state, and is not read.
         self.quiescence.violations = {self.model.properties[prop].name: 0 for prop in violated}
         self.fired = np.zeros(len(self.model.steps), np.int64)
         self.changes: dict[int, Change] = {}  # newly seen in this task, by change ID
+        # Aim for at least four cache entries per input state, within the allowed sizes.
         wanted_bits = (4 * estimated_states).bit_length()
         bits = max(SENT_CACHE_BITS[0], min(SENT_CACHE_BITS[-1], wanted_bits))
         self.sent = np.zeros(1 << bits, np.uint64)  # a lossy cache of the shuffled fingerprints
         self.sent_shift = np.uint64(64 - bits)  # a fingerprint's top bits are its cache index
         self._known_changes = frozenset(known_changes)
+        # A firing is a local hash of a step's effect. The kernel may skip only those that the
+        # driver has: an earlier task that saw the others may have been abandoned.
         known_firings = [
             firing
             for firing, (identifier, _) in self._change_by_firing.items()
@@ -109,6 +114,7 @@ class Expander:
 
         `firings` are the hashes of those effects. The set starts at most one eighth full.
         """
+        # The capacity is a power of two, so that a hash's top bits are its index. 0 means empty.
         capacity = 1 << max(16, (8 * len(firings)).bit_length())
         self._firing_set = np.zeros(capacity, np.uint64)
         self._firing_shift = np.uint64(64 - (capacity.bit_length() - 1))
@@ -136,6 +142,7 @@ class Expander:
         """
         search = self.search
         steps = len(self.model.steps)
+        # The ones ask for all enabled steps of each state, without partial-order reduction.
         self.fired += search.expand(batch, np.ones(len(batch), np.uint8))
         failed = None
         if search.failed is not None:
@@ -150,6 +157,7 @@ class Expander:
         candidates = search.candidates
         n = len(indices)
         already_violated = set(search.violations)
+        # Treat every remaining successor as new. Building it also checks the invariants on it.
         candidates.new[:n] = indices
         candidates.origin[:n] = origin
         new = build_new_states(search, batch, candidates, n).states
@@ -162,6 +170,7 @@ class Expander:
         # `busy` counts a state's slots that are not idle.
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
         if not self.model.declares_quiescence:
+            # Here only expanding a state shows that it is quiescent, so check `batch` instead.
             flags[:] = 0
             violations += self._check_quiescent_states(batch, labels)
         block = encode_block(
@@ -178,6 +187,7 @@ class Expander:
         search = self.search
         checker = self.quiescence
         properties = self.model.properties
+        # `search.failed` is (row in the batch, step index).
         count = len(batch) if search.failed is None else search.failed[0]
         known = set(checker.violations)
         flags = search.candidates.enabled_flags[:count]
@@ -185,7 +195,9 @@ class Expander:
         for index, prop in enumerate(properties):
             if prop.name in checker.violations and prop.name not in known:
                 label = int(labels[checker.violations[prop.name]])
-                # Sorts after the violations in this state's successors (see AFTER_EXPANSION).
+                # Report it under the label of the state's last possible successor, so that it sorts
+                # after the violations in those successors. Adding AFTER_EXPANSION marks that step
+                # as not part of the path. RUN properties sort after the others.
                 last_step = (label + 1) * max(1, len(self.model.steps)) - 1
                 order = index + len(properties) if prop.kind is PropertyKind.RUN else index
                 yield index, last_step, AFTER_EXPANSION + order
@@ -202,6 +214,7 @@ class Expander:
         kept = np.empty(total, np.uint32)
         origin = np.empty(total, np.uint32)
         label = np.empty(total, np.uint64)
+        # The successors whose step effect is not yet recorded, and the rows of their parents.
         fresh, fresh_row = (
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
@@ -249,6 +262,7 @@ class Expander:
         is built only for a firing that this process has not seen.
         """
         candidates = self.search.candidates
+        # By value ID: the 64-bit hash of the value, which is the same in every process.
         key = self.tables.key.array[:, 0]
         # This must equal `kernels.firing_hash`. It is odd because 0 marks an empty table entry.
         deltas = candidates.fingerprints[indices, 0] ^ batch.fingerprints[origin, 0]
@@ -286,6 +300,8 @@ class Expander:
         arrival = np.empty(n, np.uint16)
         suspect = np.empty(n, np.uint8)
         rows = batch.rows.astype(dtype, copy=False)
+        # The first 0 and `n` are the range of `indices` to build. The second 0 is the state ID of
+        # the batch's first row, which affects only `parent`.
         materialise(
             tables,
             rows,
@@ -315,6 +331,7 @@ class Expander:
         self.search.expand(batch, np.ones(len(batch), np.uint8))
         candidates = self.search.candidates
         total = int(candidates.size[: len(batch)].sum())
+        # There is room for every successor. The kernel returns how many it selected.
         source, target = np.empty(total, np.uint32), np.empty(total, np.uint64)
         n = kernels.select_edges_by_delta(
             candidates.fingerprints,
@@ -343,6 +360,7 @@ class Expander:
         id_by_key = [dict(self._keys(slot)) for slot in range(rows.shape[1])]
         for change in changes:
             required = [(slot, id_by_key[slot].get(before, -1)) for slot, before, _ in change]
+            # -1 is a value that this process has never seen, so no state of the block has it.
             if all(value_id >= 0 for _, value_id in required):
                 slots += [slot for slot, _ in required]
                 ids += [value_id for _, value_id in required]
@@ -382,6 +400,7 @@ def checked_on_discovery(model: Model) -> Model:
     """
     if model.declares_quiescence:
         return model
+    # Emptying a property, instead of removing it, keeps the indices of the others.
     properties = tuple(
         prop
         if prop.kind in PER_STATE_KINDS
@@ -389,6 +408,7 @@ def checked_on_discovery(model: Model) -> Model:
         for prop in model.properties
     )
     hints = replace(model.hints, learned=None)  # each expander needs tables of its own
+    # This turns reachability goals into invariants, whose counterexamples are the witnesses.
     return invariants_only(replace(model, properties=properties, hints=hints))
 
 

@@ -72,6 +72,7 @@ def write_table(
                 if durable:
                     os.fsync(file.fileno())
         except OSError:
+            # Leave no partial file, for example on a full disk.
             path.unlink(missing_ok=True)
             raise
         return name, path.stat().st_size
@@ -121,6 +122,7 @@ def write_frontier(folder: Path, stem: str, block: Block, durable: bool) -> File
         folder,
         f"frontier/{stem}",
         pa.Table.from_pylist(rows, BLOCK_SCHEMA),
+        # One block per row group, so that a reader holds only one in memory.
         row_group=1,
         durable=durable,
     )
@@ -200,6 +202,7 @@ def read_changes(folder: Path, file: FileRef) -> dict[int, Change]:
         for key, slot, before, after in zip(
             *(column.to_pylist() for column in table.columns), strict=True
         ):
+            # Slot -1 is the placeholder row of a step that changes nothing.
             changes.setdefault(key, []).extend([(slot, before, after)] if slot >= 0 else [])
     return changes
 

@@ -93,9 +93,12 @@ class DistributedSearch:
         self.start_time = monotonic()
         self.search_id = uuid4().hex
         self.folder = manifest.folder
+        # The driver's own tables, for encoding the initial states and for the liveness check.
         self.expander = Expander(replica)
+        # A hash of the model, which executors and a resumed checkpoint must match.
         self.signature = replica.signature()
         self.bounded = False  # whether the state constraint has pruned a state
+        # The slot values that have a cluster-wide ID. `value_files` stores them for executors.
         self.shared = SharedValues(len(model.layout.slots))
         self.partitions = cluster.partitions
         self.frontiers: list[list[FileRef | None]] = []  # by depth and partition
@@ -138,12 +141,14 @@ class DistributedSearch:
             if observe is not None:
                 observe(self.progress())
 
+        # The stored checkpoint, or None for a new search.
         resumed = self.manifest.begin()
         self.cluster.require_shared(self.folder)
         if resumed is None:
             self.add_initial_states()
         else:
             self.resume(resumed)
+        # `levels` holds the number of states per depth.
         while self.levels[-1]:
             self.save()
             if self.is_at_limit() or self.is_at_first_violation():
@@ -152,6 +157,7 @@ class DistributedSearch:
             report_progress()
             check_interrupt()
             self.commit_level(self.cluster.run_level(self.next_job()))
+        # Expanding the last level found no new state, but may have found a violation.
         self.save()
         if self.is_at_first_violation():
             raise StopSearch
@@ -169,6 +175,7 @@ class DistributedSearch:
         `first` asks to stop as soon as the outcome is decided. The result is (depth, label,
         predicate index).
         """
+        # Replay the violations in discovery order, collecting the names of their properties.
         traced = set()
         for prop in sorted(self.violations, key=self.violations.__getitem__):
             traced.add(self.model.properties[prop].name)
@@ -179,6 +186,7 @@ class DistributedSearch:
     def add_initial_states(self) -> None:
         """Check the initial states and write them as level 0."""
         model = self.model
+        # Drop duplicates and the states that the state constraint excludes.
         self.initial = admitted_indices(model)
         self.bounded = not all(map(model.satisfies_constraints, model.initial_states))
         states = [model.initial_states[index] for index in self.initial]
@@ -202,6 +210,7 @@ class DistributedSearch:
         self.frontiers.append(files)
         self.levels = [len(states)]
         self.label_bound = len(states)
+        # In other models, a state is known to be quiescent only once it has been expanded.
         if model.declares_quiescence:
             self.quiescent = sum(map(model.quiescent, states))
 
@@ -215,6 +224,7 @@ class DistributedSearch:
         if self.label_bound * steps > LABEL_LIMIT:
             self.ranked_depths.append(depth)
             self.label_bound = self.levels[-1]
+        # The bound now applies to the level that the job will produce.
         self.label_bound *= max(1, steps)
         return self.make_job(depth, rank_labels=depth in self.ranked_depths)
 
@@ -263,6 +273,8 @@ class DistributedSearch:
         ]
         self.record_violations(violations, failures)
         if failures:
+            # A step raised. The least label is the one that a sequential search would reach first,
+            # unless it had already stopped at a violation.
             label, kind, text = min(failures)
             if not self.is_at_first_violation():
                 self.failed = (depth, label, f"{kind}: {text}")
@@ -316,6 +328,8 @@ class DistributedSearch:
 
     def save(self) -> None:
         """Write a checkpoint and delete the files that it does not need. Raises StoreError."""
+        # "dense" lists the depths whose labels were replaced by ranks, and "bound" limits the last
+        # level's labels. "octets" and "sent" count the bytes and states that were shuffled.
         self.manifest.write(
             {
                 "partitions": self.partitions,
@@ -352,6 +366,7 @@ class DistributedSearch:
 
     def resume(self, checkpoint: dict[str, Any]) -> None:
         """Restore the search. Raises CheckpointError, CorruptDataError, StoreError."""
+        # The number of partitions decides which files hold a state, so it cannot change.
         if checkpoint["partitions"] != self.partitions:
             count = checkpoint["partitions"]
             raise CheckpointError(
@@ -385,6 +400,7 @@ class DistributedSearch:
             if not (self.folder / name).exists():
                 raise CorruptDataError(f"{self.folder / name}: file is missing")
         self.manifest.remove_unlisted(self.live_files())
+        # Reading the files in their original order gives each value its original ID.
         for stored in self.value_files:
             values = read_values(self.folder, stored)
             self.shared.add(values)
@@ -437,7 +453,9 @@ class DistributedSearch:
                 prop = self.model.properties[index]
                 depth, label, predicate = location
                 initial, steps = self.path(depth, label)
-                if predicate >= AFTER_EXPANSION:  # the last step only orders the violation
+                # A violation in a quiescent state is filed under the label of a successor, only to
+                # order it. That last step is not part of the path.
+                if predicate >= AFTER_EXPANSION:
                     steps = steps[:-1]
                 path = initial, steps
                 result[prop.name] = finite_counterexample(self.model, path, prop.predicates)
@@ -448,6 +466,7 @@ class DistributedSearch:
         assert self.failed is not None
         depth, label, text = self.failed
         initial, (*steps, step) = self.path(depth, label)
+        # This is the cause only if the step succeeds here.
         cause: Exception = ModelError(f"{self.model.steps[step]} fails only on executors: {text}")
         try:
             before = state_after(self.model, initial, steps)
@@ -516,5 +535,6 @@ def initial_block(expander: Expander, states: Sequence[State], shared_counts: li
     # A state's fingerprint is the XOR of the 64-bit keys of its values.
     fingerprints = np.bitwise_xor.reduce(tables.key.array[rows, 0], axis=1)
     labels = np.arange(len(rows), dtype=np.uint64)
+    # Only shuffled successors have flags.
     flags = np.empty(0, np.uint8)
     return encode_block(rows, fingerprints, labels, flags, shared_counts, expander.value_ids)

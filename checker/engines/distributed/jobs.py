@@ -49,6 +49,7 @@ class SparkCluster:
         """Choose the shuffle keys and warm up the executors. Raises EngineSetupError."""
         self.session = session
         self.partitions = partitions or task_slots(session)
+        # Called periodically while a job runs; set by `watch`.
         self._observe: Callable[[], None] = lambda: None
         load_distributed_kernels()  # compile once, so that local executors hit the cache
         self.shuffle_keys = run_with_progress(session, self._find_shuffle_keys)
@@ -68,6 +69,7 @@ class SparkCluster:
     def require_shared(self, folder: Path) -> None:
         """Raise EngineSetupError unless the executors see the driver's `folder` and can write."""
         with as_store_error(str(folder)), NamedTemporaryFile(dir=folder, prefix=".probe-") as probe:
+            # A task returns a row only if it cannot see the probe file or write next to it.
             task = partial(probe_folder, Path(probe.name))
             failures = self._run_interruptibly(
                 lambda: self._partition_numbers().mapInArrow(task, "id long").collect()
@@ -118,6 +120,7 @@ class SparkCluster:
                 edges = (
                     edges.join(sources, "target", "left_semi")
                     .join(targets, "source", "left_semi")
+                    # Materialize the result, so that the query plan does not grow each round.
                     .localCheckpoint()
                 )
                 remaining = edges.count()

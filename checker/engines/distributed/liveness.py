@@ -38,6 +38,7 @@ def check_on_driver(search: DistributedSearch) -> LivenessResult:
     """Check liveness on the expanded levels. Raises MemoryError if they do not fit."""
     # `levels` holds the number of states per depth. The last level has not been expanded.
     ends = [*accumulate(search.levels[:-1])]  # by depth: the index after its last state
+    # There is no liveness property, or no state was expanded.
     if not has_liveness(search.model) or not ends:
         return LivenessResult()
     if required_bytes(search) > available():
@@ -65,6 +66,7 @@ def load_expanded_states(search: DistributedSearch) -> tuple[Chunk, U64]:
                 depths = np.full(len(block), depth)
                 parts.append((chunk.rows, chunk.fingerprints, chunk.busy, block.labels, depths))
     rows, fingerprints, busy, labels, depths = map(np.concatenate, zip(*parts, strict=True))
+    # A label encodes the path to a state. Within a depth, labels give the discovery order.
     order = np.lexsort((labels, depths))
     return Chunk(rows[order], fingerprints[order], busy[order], first=0), labels[order]
 
@@ -85,9 +87,11 @@ def regenerate_edges(search: DistributedSearch, states: Chunk) -> EdgeArrays:
     for first in range(0, len(states), BLOCK_STATES):
         check_interrupt()
         batch = states.part(first, first + BLOCK_STATES)
+        # The ones ask for all enabled steps of each state. The result counts them by step.
         fired += local.expand(batch, np.ones(len(batch), np.uint8))
         _, indices = local.candidates.by_row(len(batch))
         successors = local.candidates.fingerprints[indices, 0]
+        # Look up each successor's index in `states` by its fingerprint.
         positions = np.minimum(np.searchsorted(known, successors), len(known) - 1)
         target = np.where(known[positions] == successors, order[positions], -1)
         is_closed &= bool((target >= 0).all())

@@ -45,6 +45,7 @@ class Replica:
         self.compiler = builder.compiler if isinstance(builder, NetworkBuilder) else None
         self.lowering = builder.lowering if isinstance(builder, NetworkBuilder) else None
         self.network = None if self.compiler is None else self.compiler.net
+        # The names of the model's own modules, which the codec may import to find a class.
         modules = (system and system.sources()) or ()
         with self.imports():
             self.codec = (
@@ -90,10 +91,12 @@ def shipped_factory(builder: ModelBuilder) -> ModelFactory:
     system = builder.system
     load = ship_system(system).load
     pickle.dumps(load)  # Spark would wrap a ShippingError in a traceback
+    # A scenario is data. Only a network's code may declare things in another order when rerun.
     if not isinstance(system, NetworkSystem):
         return load
     factory = partial(load_in_order, load, declaration_order(system.network), system.network.links)
     libraries = builder.library_hashes()
+    # If the model uses third-party libraries, the executor first checks that it has the same.
     return partial(load_with_libraries, factory, libraries) if libraries else factory
 
 

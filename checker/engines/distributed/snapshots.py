@@ -72,6 +72,7 @@ class SnapshotCodec(ValueCodec):
         node = thaw(form, self.references)
         for initial in self.nodes.initial_states:
             if name in initial and type(node) is initial[name].definition.kind:
+                # None: the call that led to this state ran in another process, and is not known.
                 state = self.nodes.table.intern(initial[name].definition, node, timers, None)
                 if state.digest == digest:
                     return self.merger.snapshot(state)
@@ -87,11 +88,13 @@ class SnapshotCodec(ValueCodec):
             form = value.variants[0].form
             if reason := self.why_not_thawable(value.variants[0]):
                 refuse(subject, reason)
+        # The form refers to classes and functions by name. Local names mean nothing elsewhere.
         if names := referenced_names(form) & self.references.local_names:
             refuse(subject, f"it holds {short_name(min(names))}, which they cannot look up by name")
 
     def why_not_thawable(self, state: LocalState) -> str | None:
         """Return why a node cannot be rebuilt from its frozen form, or None if it can."""
+        # A node class lists in `ignore` the attributes that are not part of its state.
         if state.definition.kind.ignore:
             return "the attributes in `ignore` are not stored"
         for term in subterms(state.form):

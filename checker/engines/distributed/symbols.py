@@ -53,6 +53,7 @@ class SymbolTable(References):
             target: Any = sys.modules.get(module)
             for part in path.split("."):
                 target = getattr(target, part, None)
+            # Only classes are looked up, so that stored bytes cannot name a function to call.
             if not isinstance(target, type):
                 raise LookupError(f"{name} is not defined by the model")
             self.objects[name] = target

@@ -128,6 +128,7 @@ def expand(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
 def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
     """Yield the successor candidates of one partition's frontier, then its report."""
     file = job.frontier[partition]
+    # "sent" and "bytes" count the successors that go into the shuffle, and their size.
     report = Report(part=partition, violations=[], failed=None, sent=0, bytes=0)
     expander = job.expander(partition)
     if file is not None:
@@ -163,6 +164,8 @@ def label_ranks(job: LevelJob, partition: int) -> U64:
     """Return the position of each of a partition's states in the BFS order of the whole level."""
     file = job.frontier[partition]
     labels = read_labels(job.folder, file) if file else np.empty(0, np.uint64)
+    # Each file is sorted by label. So a rank is the state's position in its own file, plus the
+    # number of smaller labels in each other file.
     ranks = np.arange(len(labels), dtype=np.uint64)
     for other, file in enumerate(job.frontier):
         if other != partition and file is not None:
@@ -211,6 +214,7 @@ def merge(job: LevelJob, batches: Batches) -> Iterator[pa.RecordBatch]:
     for batch in batches:
         for i, key in enumerate(batch.column("key").to_pylist()):
             partition = job.shuffle_keys.index(key)
+            # A row holds either the report of the partition's expansion or a block of successors.
             if batch.column("report")[i].is_valid:
                 reports[partition] = json.loads(batch.column("report")[i].as_py())
             else:
@@ -240,6 +244,7 @@ def merge_partition(
         "frontier": None,
         "visited": job.visited[partition],
     }
+    # No successor arrived, or the expansion failed and the driver will raise its error.
     if not blocks or "error" in report:
         return result_batch(report)
     block = concatenate_blocks(blocks)
@@ -256,9 +261,11 @@ def merge_partition(
     ):
         kernels.mark_visited(fingerprints, run, is_visited)
     selected, fingerprints = selected[is_visited == 0], fingerprints[is_visited == 0]
+    # A frontier file is sorted by label. `fingerprints` stays sorted by value.
     new = block.take(selected[np.argsort(block.labels[selected])])
     report["states"] = len(new)
     report["quiescent"] += int(np.count_nonzero(new.flags & kernels.QUIESCENT))
+    # The flags were needed only for that count, and are not stored.
     new.flags = np.empty(0, np.uint8)
     if len(new):
         stem = f"{job.depth + 1:05}-{partition:03}"
@@ -342,6 +349,7 @@ def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int)
     else:
         source, target = np.empty(0, np.uint32), np.empty(0, np.uint64)
     columns = [
+        # Spark has no unsigned integers.
         column.view(np.int64)
         for column in (block.fingerprints[source], target, block.labels[source])
     ]
@@ -355,6 +363,7 @@ def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[
     """Verify package versions and load the kernels. Raises VersionMismatchError."""
     require_same_versions(versions)
     load_distributed_kernels()
+    # Spark runs the garbage collector after every task; exempt what was loaded.
     gc.freeze()
     yield from batches
 
@@ -371,6 +380,7 @@ def probe_folder(probe: Path, batches: Batches) -> Iterator[pa.RecordBatch]:
 def load_distributed_kernels() -> None:
     """Load or compile every kernel of this engine by running it on a two-state model."""
     load()
+    # The results are discarded, so only the types of the arguments matter.
     expander = Expander(Replica(TWO_STATES))
     zeros = np.zeros(1, np.uint64)
     no_flags = np.zeros(0, np.uint8)

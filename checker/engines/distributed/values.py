@@ -120,6 +120,7 @@ class ValueIdMap:
         slot = self.tables.slots[local_id]
         value = self.tables.values[local_id]
         data = self.codec.serialize(value)
+        # The key is a 128-bit hash of the bytes alone, so the slot's name is left empty.
         return SerializedValue(slot, struct.pack("<QQ", *keys("", data)), data)
 
     def encoding_table(
@@ -132,6 +133,8 @@ class ValueIdMap:
         for each local ID, the count of numbers per variable, and the values to send along.
         """
         block_ids = self.shared_ids[: len(self.tables.values)].copy()
+        # By local ID: how many values of its slot every process is known to have. A negative ID
+        # means that the value has no cluster-wide ID at all.
         limits = np.array(shared_counts, np.int32)[self.tables.slots]
         is_unshared = (block_ids < 0) | (block_ids >= limits)
         unknown = np.flatnonzero((is_used[: len(block_ids)] > 0) & is_unshared).tolist()

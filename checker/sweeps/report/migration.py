@@ -54,6 +54,7 @@ def open_sweep(location: str, session: SparkSession | None) -> Iterator[Store]:
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:
         converted = LocalStore(Path(folder), session)
         write_manifest(converted.path / MANIFEST, manifest | {"format": formats.SWEEP})
+        # The two old formats: a single `grid.jsonl`, and Parquet tables with separate traces.
         if manifest["format"] == formats.GRID:
             converted.append(_convert_grid(Path(store.location)))
         else:
@@ -66,6 +67,8 @@ def open_sweep(location: str, session: SparkSession | None) -> Iterator[Store]:
 
 def sweep_manifest(store: Store) -> Manifest:
     """Return the manifest, completed for an old folder. Raises FileError if there is no sweep."""
+    # An old manifest has no "kind", and is that of a sweep of scenarios. "questions" is the number
+    # of configurations.
     manifest = {"kind": SCENARIOS, **(store.manifest() or _grid_manifest(store))}
     if manifest["kind"] == "evaluation":
         raise FileError(
@@ -94,10 +97,14 @@ def _reporting_damage(place: str) -> Iterator[None]:
 
 def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[Row]]:
     """Yield batches of job rows with their traces. Violations of unfinished jobs are dropped."""
+    # The numbers of the jobs that assume `notice = apart`. They are needed only to derive the
+    # column `world`, which a release that records "worlds" has already written.
     apart = set() if "worlds" in manifest["asked"] else _jobs_with_separate_notices(store)
+    # Local tables are read in pairs of files of the same name. At a URI, "" reads a whole table.
     names = [path.name for path in store.files()] if isinstance(store, LocalStore) else [""]
     keys: set[str] = set()
     for name in names:
+        # (configuration number, seed) -> the violations of that job.
         traces: dict[tuple[int, int | None], list[Row]] = {}
         for violation in _read_table(store, f"violations/{name}", VIOLATIONS):
             traces.setdefault((violation["number"], violation["seed"]), []).append(violation)
@@ -122,6 +129,8 @@ def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Row]:
 
 def _derive_assumptions(row: Row, is_apart: bool) -> Row:
     """Return whichever of the columns `world` and `bounce` the row lacks."""
+    # `world` names a preset of assumptions and any overrides, such as "real, but bounce = atomic".
+    # `bounce` is one of those assumptions. `is_apart` says that the job assumed `notice = apart`.
     world = row.get("world")
     bounce = row.get("bounce")
     if bounce and not world:
@@ -173,6 +182,7 @@ def _grid_manifest(store: Store) -> Manifest:
         return {"kind": "evaluation"}
     asked = read_manifest(store.path / LEGACY_MANIFEST, formats.GRID) or {}
     asked.setdefault("network", first.get("network"))
+    # The planned number of configurations is unknown. With 0, the report uses the number explored.
     return {"format": formats.GRID, "kind": NETWORK, "asked": asked, "questions": 0}
 
 
@@ -208,7 +218,9 @@ def _grid_row(number: int, record: Row) -> Row:
 
 def _grid_outcome(record: Row) -> str:
     verdicts = {result["verdict"] for result in record["properties"].values()}
+    # "never" and "comes-about" are the failing and passing verdicts of a reachability goal.
     if verdicts & {"violated", "never"}:
         return "violated"
+    # Without properties, it is enough that the search was complete.
     is_decided = verdicts.issubset({"holds", "comes-about"}) if verdicts else record["complete"]
     return "holds" if is_decided else "undecided"

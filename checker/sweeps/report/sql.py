@@ -61,6 +61,7 @@ def open_backend(store: Store) -> Iterator[Backend]:
             raise
         return
     try:
+        # The empty name creates a temporary database, which can spill to disk.
         with closing(sqlite3.connect("")) as database:
             yield SqliteBackend(database, store)
     except sqlite3.OperationalError as error:
@@ -73,6 +74,7 @@ class SparkBackend:
     def __init__(self, session: SparkSession, store: Store) -> None:
         self.session = session
         jobs = store.frame()
+        # Table name -> the SQL that expands a job's list or map into one row per item.
         generators = {
             "verdicts": "inline(verdicts)",
             "violations": "inline(traces)",
@@ -100,6 +102,7 @@ class SqliteBackend:
         for row in store.rows(JOB_COLUMNS):
             database.execute(insert, [_to_sqlite(row.get(name)) for name in JOB_COLUMNS])
             check_interrupt()
+        # View name -> (JSON column of `jobs`, the fields to select from each of its items).
         views = {
             "verdicts": ("verdicts", _struct_fields("verdicts")),
             "violations": ("traces", _struct_fields("traces")),
@@ -111,6 +114,7 @@ class SqliteBackend:
                 f"CREATE VIEW {name} AS SELECT {', '.join(SHARED_COLUMNS)}, {fields}"
                 f" FROM jobs, json_each(jobs.{column})"
             )
+        # What each `{name}` in a query is replaced by.
         self.tables = {name: name for name in ("jobs", *views)}
 
     def rows(self, query: str) -> list[Row]:

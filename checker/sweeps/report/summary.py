@@ -51,6 +51,8 @@ def summarize(
         results["coverage"] = coverage(results["coverage"], printed_lines)
     for row in results.get("combinations", ()):  # Spark does not keep the order of a map
         row["params"] = dict(sorted((row["params"] or {}).items()))
+    # Count the exhaustive checks, one per configuration. "searched" marks random searches, and
+    # "questions" is the number of configurations that were planned.
     explored = sum(row["jobs"] for row in results["totals"] if not row["searched"])
     return {
         "kind": manifest["kind"],

@@ -79,6 +79,7 @@ def plan_scenarios(
 
     def distinct_jobs() -> Iterator[Job]:
         for item in (item for source in sources for item in scenario_inputs(source, axes)):
+            # An invalid scenario also gets a job, whose row reports the error.
             data = [item.origin, item.error] if item.config is None else config_to_json(item.config)
             if (key := signature(data, __version__, limits.max_states)) not in keys:
                 cost = estimate_seconds(item.config, limits)
@@ -148,6 +149,8 @@ def estimate_seconds(config: ScenarioConfig | None, limits: JobLimits) -> float:
         return SECONDS_PER_JOB / 10
     scenario = config.scenario
     free = config.scenario.free
+    # `free` holds how many events of each kind the environment may cause. The weights here and
+    # below are heuristic.
     moves = (
         free.publish
         + 2 * (free.client_moves + free.broker_moves)
@@ -156,6 +159,7 @@ def estimate_seconds(config: ScenarioConfig | None, limits: JobLimits) -> float:
         + free.crashes
         + free.volatile_crashes
     )
+    # In a settled scenario, the subscriptions are in place before the search starts.
     subscriptions = (
         0
         if scenario.settled

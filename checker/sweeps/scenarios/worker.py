@@ -50,6 +50,7 @@ class ScenarioChecker(JobChecker):
 
     def identify(self, job: Job) -> Row:
         source: ScenarioInput = job.payload
+        # The scenario is invalid, so only its origin is known.
         if (config := source.config) is None:
             return {"place": source.origin}
         assume = config.assume
@@ -70,6 +71,7 @@ class ScenarioChecker(JobChecker):
     def load(self, job: Job) -> System:
         if job.payload.config is None:
             raise UsageError(job.payload.error)
+        # Use algorithms that record which pseudocode lines run, and forget the previous job's.
         lines = worker_caches().lines
         lines.clear()
         return ScenarioSystem(
@@ -80,9 +82,11 @@ class ScenarioChecker(JobChecker):
         assert isinstance(result.system, ScenarioSystem)
         config = result.system.config
         row = super().columns(result)
+        # No model was built, so no pseudocode ran.
         if result.model is None:
             return row
         for entry in row["traces"]:
+            # Find the pseudocode lines that cause each violation of a configured property.
             if entry["property"] in config.properties:
                 entry.update(cause_columns(config, result, entry["property"]))
         lines = worker_caches().lines.printed(KNOWN_PROTOCOLS[config.protocol])

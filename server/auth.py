@@ -67,6 +67,7 @@ class Handshake:
         wire.max_line_bytes = MAX_HANDSHAKE_BYTES
         self.own = secrets.token_hex(16)  # a dialler's nonce, or an acceptor's challenge
         self.other = ""  # the peer's token, once received
+        # Stays set unless the handshake succeeds.
         self.error: OSError | None = ConnectionError("the peer did not complete the handshake")
         self.finished = asyncio.Event()
         self.timer = asyncio.get_running_loop().call_later(
@@ -75,6 +76,7 @@ class Handshake:
 
     def step(self, line: bytes) -> bool:
         """Answer a line as the acceptor, and return whether the handshake is complete."""
+        # The dialler's first line has its nonce, and its second the proof.
         if not self.other:
             self.other = read_token(line, "nonce")
             self.send(challenge=self.own)
@@ -89,6 +91,7 @@ class Handshake:
     def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
         """Feed lines to the handshake, and pass those after its end to the connection's owner."""
         try:
+            # The number of lines up to the handshake's last, or None if it needs more.
             used = next((n for n, line in enumerate(lines, 1) if self.step(line)), None)
         except AuthenticationError as error:
             self.error = error
@@ -97,6 +100,7 @@ class Handshake:
         if used is not None:
             self.error = None
             wire.on_lines, wire.on_close, wire.max_line_bytes = self.saved
+            # The owner waits for an answer to its own lines; the handshake's do not count.
             wire.answered.clear()
             self.finish()
             if lines[used:]:
@@ -129,6 +133,7 @@ def accept(wire: Connection, secret: bytes | None) -> Connection:
     on_lines = wire.on_lines
 
     def on_first_lines(wire: Connection, lines: list[bytes]) -> None:
+        """Reject a peer that starts a handshake, since there is no secret to answer with."""
         wire.on_lines = on_lines
         if lines[0].startswith(NONCE_PREFIX):
             wire.reject("the listener was started without a secret")

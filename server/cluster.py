@@ -179,6 +179,7 @@ class Cluster:
         change = self.view.effect_of(move)
         if change is None:
             return False
+        # Record it before waiting for the nodes, and undo that if they refuse it.
         self.view.record(move)
         self.view.faults.record(change, move.fault)
         done = await self.apply(change, move.actor, move.action)
@@ -260,6 +261,8 @@ class Cluster:
         """
         parts = self.split(change)
         only_injects = change == Change(tells=change.tells)
+        # Pause the participants so that the change is atomic. Merely handing messages to nodes
+        # (`tells`) needs no pause.
         if not only_injects:
             await self.broadcast("hold", parts)
         self.requests |= dict.fromkeys(change.forgets, ())  # these nodes lose their state

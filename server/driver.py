@@ -73,6 +73,7 @@ class Driver:
             async with asyncio.timeout(self.timing.time_limit + RESPONSE_TIMEOUT):
                 return await self.execute(seed)
         except TimeoutError:
+            # The nodes that still owe a reply to a command.
             names = ", ".join(
                 name for name, control in self.cluster.nodes.items() if control.replies
             )
@@ -186,6 +187,7 @@ class Driver:
         enabled = self.enabled_moves()
         if not enabled and not any(cluster.requests.values()):
             return None
+        # `waits` counts messages that have arrived but are unhandled. No move is offered then.
         has_deferred_messages = any(report["waits"] for report in reports.values())
         return [] if has_deferred_messages else enabled
 

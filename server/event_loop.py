@@ -87,6 +87,7 @@ class Timers:
 
     @property
     def is_busy(self) -> bool:
+        """Whether a timer is running that is not idle, and so keeps the run going."""
         return not self.idle.issuperset(self.running)
 
     def next_due(self) -> str | None:
@@ -119,6 +120,7 @@ class Timers:
             self.longest = max(self.longest, high)
 
     def expire(self, name: str) -> None:
+        """Mark a timer as due, and wake the node to handle it."""
         self.due[name] = self.running[name].when()
         self.idle.discard(name)
         self.on_due()
@@ -141,10 +143,10 @@ class NodeLoop(ABC):
         self.layout = config.layout
         self.codec = line_codec(config)
         self.control_codec = control_codec(config.layout)
-        self.driver: Connection | None = None
+        self.driver: Connection | None = None  # to the process that directs test runs, if any
         self.journal: Journal | None = None
         self.collects_log = True  # in `log`, for a driver
-        self.max_queued = MAX_QUEUED_MESSAGES
+        self.max_queued = MAX_QUEUED_MESSAGES  # per link and direction
         self.last_warning = ""
         self.latency = latency_range(config.layout)  # (min, max) in seconds; None if not timed
         self.reset(0)
@@ -188,9 +190,12 @@ class NodeLoop(ABC):
         self.journal = journal
         self.collects_log = False
         if journal is None:
+            # The node uses its codec only to build log lines. Nothing would store them, so removing
+            # it saves that work on every step.
             self.node.codec = None
 
     def record(self, data: dict[str, Any]) -> None:
+        """Append a line to the log: in the journal, in memory, or both."""
         line = json_line(data)
         if self.journal is not None:
             self.journal.write(line)
@@ -250,6 +255,7 @@ class NodeLoop(ABC):
         elif effects.link_requests:
             self.notify_driver(wish=self.control_codec.encode(tuple(effects.link_requests)))
         self.steps += 1
+        # After a step, timers that had no effect may have one again.
         self.timers.idle.clear()
         if self.timers.running:
             self.timers.cancel(
@@ -271,6 +277,7 @@ class NodeLoop(ABC):
         link = self.link(to)
         if to != self.name:
             link.send(message, self.codec)
+            # A sent message is kept until the peer acknowledges it.
             if len(link.unacknowledged) > self.max_queued:
                 link.drop_oldest()
                 self.report_overflow(link)
@@ -321,6 +328,7 @@ class NodeLoop(ABC):
         A message is also consumed, without a handler call, if a partition blocks its sender or it
         is lost at random. The first `stale_count` messages were sent before a graceful close.
         """
+        # A link that is down delivers nothing, even before the node has detected that.
         if not link.inbox or not link.up:
             return False
         policy = self.layout.policy
@@ -389,6 +397,7 @@ class NodeLoop(ABC):
         effects = self.node.fire_timer(self.rng.choice, name)
         if effects is not None or not self.latency:
             self.timers.cancel(name)
+        # Without a step, the timer is set aside as idle until the node's next step.
         if not self.apply(effects, deadline if self.latency else None):
             self.timers.idle.add(name)
 
@@ -409,6 +418,7 @@ class NodeLoop(ABC):
     def report_overflow(self, link: Link) -> None:
         """Count a dropped message, and report the first, tenth, hundredth and so on."""
         link.dropped += 1
+        # The count is a power of ten. Under a driver, any overflow fails the run.
         if str(link.dropped).rstrip("0") == "1":
             text = f"queue overflow: more than {self.max_queued:,} messages wait for {link.peer}"
             if self.driver is None:

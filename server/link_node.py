@@ -35,6 +35,7 @@ class LinkNode(SocketNode):
         """Tell the node that the link to `other` is down, once it is not paused."""
         if self.links.get(other) is not link:  # the link belongs to an earlier run
             return
+        # The driver is applying a move, so try again in a millisecond.
         if self.is_paused:
             self.schedule(0.001, self.detect_disconnect, other, link)
             return
@@ -70,6 +71,7 @@ class LinkNode(SocketNode):
         self.link(of).stale_count = sent
 
     def on_report(self) -> dict[str, Any]:
+        """Extend the report: a disconnect that the node has yet to detect is pending work."""
         report = super().on_report()
         has_undetected_disconnect = not all(link.up for link in self.links.values())
         report["busy"] |= has_undetected_disconnect

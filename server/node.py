@@ -69,6 +69,7 @@ class SocketNode(NodeLoop):
     def receive_lines(self, wire: Connection, lines: list[bytes]) -> None:
         """Queue messages or execute commands. Malformed input closes only its own connection."""
         try:
+            # The first line is a greeting, which sets `peer` unless it is turned away.
             if not wire.peer:
                 self.accept_greeting(wire, json.loads(lines.pop(0)))
             if wire.peer == DRIVER:
@@ -207,6 +208,7 @@ class SocketNode(NodeLoop):
         if wire is not self.driver:
             self.adopt_driver(wire, do, arguments)
         reply = getattr(self, f"on_{do}")(**arguments)
+        # "re" marks a reply. An asynchronous command sends it when it has finished.
         if asyncio.iscoroutine(reply):
             task = asyncio.ensure_future(reply)
             task.add_done_callback(lambda done: self.notify_driver(re=done.result()))
@@ -224,6 +226,7 @@ class SocketNode(NodeLoop):
             if link.wire is not None:
                 link.wire.ignore_input()
                 link.wire.transport.close()
+        # An empty list of timers cancels all that are running.
         self.timers.update({})
         if self.journal is not None:
             self.journal.begin_run()

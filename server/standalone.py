@@ -32,6 +32,7 @@ async def manage_links(node: SocketNode, addresses: Mapping[str, Address]) -> No
 
 
 async def try_connect(node: SocketNode, address: Address) -> Connection | None:
+    """Return an authenticated connection, or None. Only a failed handshake is reported."""
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT):  # `wait_for` can swallow a cancellation
             return await node.connect(*address)
@@ -72,6 +73,7 @@ async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
     """Adopt a socket if the peer welcomes it. A peer that closed the link on purpose does not."""
 
     def on_reply(wire: Connection, lines: list[bytes]) -> None:
+        """Report the peer's error, or adopt the socket if it is welcome and still needed."""
         if lines[0].startswith(ERROR_PREFIX):
             node.warn(f"cannot connect to {peer}: {error_text(lines[0])}")
         elif lines[0].startswith(WELCOME_PREFIX) and should_dial(node, peer):
@@ -94,6 +96,7 @@ async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(CONNECT_TIMEOUT):
                 await replied.wait()
+    # `on_reply` sets `peer` when it adopts the socket.
     if not wire.peer:
         wire.transport.close()
 

@@ -83,6 +83,7 @@ class TcpNode(SocketNode):
         return is_new
 
     def connection_lost(self, wire: Connection) -> None:
+        """Record that a socket's input has ended. `poll` later tells the node."""
         for link in self.connections:
             if link.wire is wire:
                 link.has_ended = link.is_drained = True
@@ -112,6 +113,7 @@ class TcpNode(SocketNode):
         return super().apply_move(change, moves)
 
     def poll_links(self) -> bool:
+        """Give each connection and the node's own inbox a turn; return whether any was used."""
         handled = sum(map(self.poll, [*self.connections]))
         return self.deliver_next(self.link(self.name)) or handled > 0
 
@@ -164,6 +166,7 @@ class TcpNode(SocketNode):
         """Extend the report: an ended connection counts as work until its end of file arrives."""
         report = super().on_report()
         ended = [link for link in self.connections if link.has_ended]
+        # What was sent on an ended connection may never arrive, so the driver must not wait for it.
         for link in ended:
             if self.links.get(link.peer) is link:
                 del report["sent"][link.peer]

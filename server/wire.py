@@ -42,7 +42,7 @@ class Connection(asyncio.Protocol):
         self.is_rejected = False
         self.has_sent_eof = False
         self.partial_line = bytearray()
-        self.outgoing = list[bytes]()
+        self.outgoing = list[bytes]()  # lines that wait for `flush`
         self.delay = 0.0  # seconds added to the latency of all input
         self.delayed = deque[Callable[[], None]]()  # input events that wait for `delay`
         self.peer = ""  # set by the greeting
@@ -57,6 +57,7 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Pass complete lines on, in pieces small enough that an overlong line is detected."""
+        # After a rejection, input is read only to be discarded.
         if self.is_rejected:
             return
         self.answered.set()
@@ -138,6 +139,7 @@ class Connection(asyncio.Protocol):
         lines, self.outgoing = self.outgoing, []
         if not lines or self.has_sent_eof or self.transport.is_closing():
             return
+        # Measured before the write, so that one large batch is not an overflow.
         is_full = self.transport.get_write_buffer_size() > self.max_unsent_bytes
         self.transport.write(b"".join(lines))
         if is_full:

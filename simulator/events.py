@@ -85,7 +85,9 @@ class EventTable:
         events: dict[ScheduledEvent, list[int]] = {}
         for index in enabled:
             step = self.model.steps[index]
+            # A timer's step is an event even if its kind is LOSS.
             is_loss = step.kind is StepKind.LOSS and index not in self.timer_owners
+            # Of equal messages on an unordered channel, only the oldest can arrive next.
             if not (is_loss or index == self.tick_step or self.queues.has_older_copy(step, state)):
                 events.setdefault(self.event(index, state), []).append(index)
         timers = {

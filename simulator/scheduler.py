@@ -37,6 +37,7 @@ class Scheduler:
         self.now = 0.0
         self.end = timing.most  # when the run is cut off; moves postpone it
         self.simultaneous = 0  # consecutive steps that took no time
+        # The events that have already postponed `end`.
         self.moves_made: set[ScheduledEvent] = set()
         self.deadlines: dict[ScheduledEvent, float] = {}  # of the enabled events
         self.arrivals: dict[QueueKey, list[float]] = {}  # of each queue's messages, sorted
@@ -140,6 +141,7 @@ class Scheduler:
         if event.queue is not None:
             return self.arrivals[event.queue][0]
         if event.timer is not None:
+            # A timer whose duration is unknown fires at once.
             return self.timers.get(event.timer, self.now)
         if event in self.deadlines:
             return self.deadlines[event]

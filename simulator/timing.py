@@ -30,6 +30,7 @@ class Timing:
     most: float = 60.0  # a run is cut off this long after its start or its latest listed move
 
     def __post_init__(self) -> None:
+        """Validate each field as a range with 0 <= low <= high. Raises UsageError."""
         for name, value in asdict(self).items():
             if name == "latency" and value is None:
                 continue

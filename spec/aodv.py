@@ -157,6 +157,7 @@ class Router:
         events, tries = pending.get(packet.to, ((), 0))
         pending[packet.to] = (*events, packet.event), tries
         buffered = replace(self, waiting=tuple((to, *rest) for to, rest in sorted(pending.items())))
+        # After any attempt, a discovery is already under way.
         return (buffered, ()) if tries else buffered.asks(packet.to)
 
     def uses(self, to: str) -> Router:
@@ -286,6 +287,7 @@ class Router:
         if m.origin == self.me:
             router, packets = router.flush()
             return (router, packets) if packets else router
+        # `learns` returns the same router if the route is no better than the known one.
         hop = None if router is self else router.way(m.origin)
         return router.flush([(hop, m._replace(hops=m.hops + 1))] if hop else ())
 
@@ -303,6 +305,7 @@ class Router:
         if kind == "answer":
             return self.asks(to)
         route = self.route(to)
+        # A route that was used since the last timeout gets another lifetime.
         if route and route.used:
             return self.with_route(to, route._replace(used=False))
         return self.without(lambda other, _: other == to, self.careful.raises)[0]

@@ -79,6 +79,7 @@ class RfcRouter(Router):
         """Make the next discovery attempt, or postpone it if the rate limit is reached."""
         if to in self.throttled:
             return self, ()
+        # `waiting` holds (destination, buffered events, attempts so far).
         if any(other == to and tries >= self.careful.asks for other, _, tries in self.waiting):
             return super().asks(to)  # gives up without a request
         if self.recent_requests >= RREQ_RATELIMIT:

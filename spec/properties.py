@@ -307,6 +307,7 @@ def _is_entry_well_formed(entry: Entry, declared: DeclaredNames, rules: Rules) -
 
 def _is_message_well_formed(m: Message, declared: DeclaredNames, rules: Rules) -> bool:
     """Return whether every identifier in the message is declared with the type of its field."""
+    # If routing entries name no subscriber, SUB and UNS carry the placeholder NOBODY.
     named = rules.names_subscribers or not isinstance(m, Sub | Uns)
     by_type: dict[Any, frozenset[Any]] = {
         BrokerId: declared.brokers,
@@ -392,9 +393,12 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violatio
 
     The publisher's broker put that list in message m, which now arrives from z.
     """
+    # Only a publication that carries a recipient list can disagree.
     if not isinstance(m, Pub) or not m.matched:
         return None
+    # The (filter, subscriber) entries whose next hop y does not lead back to the sender.
     onward = [(f, s) for f, y, s in i.routing if y != z]
+    # Of their subscribers: those that the message lists, and those whose filter matches here.
     named = sorted({s for _, s in onward if s in m.matched})
     matching = sorted({s for f, s in onward if rules.matches(f, m.event)})
     if named == matching:
@@ -526,6 +530,7 @@ def _find_broken_route(
         path, b = stack.pop()
         next_hops = view.brokers[b].next_hops(s.me)
         if not next_hops:
+            # The start may have no route at all, but a route must not end midway.
             return (*path, "nowhere") if len(path) > 1 else ()
         for y in next_hops:
             if y == s.me and b == s.broker:

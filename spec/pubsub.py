@@ -345,6 +345,7 @@ class BrokerNode(Party[Broker]):
 
     def returned(self, other: str, message: Message) -> tuple[Self, Sends]:
         """Reroute or queue an undelivered event. Control messages are dropped."""
+        # A protocol without queues has nowhere to keep an event.
         if not self.family.protocol.queues or not isinstance(message, EVENT_MESSAGES):
             return self, ()
         if self.family.replays_by_timestamp and other in self.family.subscribers:
@@ -386,6 +387,7 @@ class Client(Party[State]):
         if sender is not None:
             return super().receive(sender, message)
         p: Any = self.own
+        # An event is published only once, so a repeated request is deferred for ever.
         if message in p.published:
             return LATER
         return self.answer(

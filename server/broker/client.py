@@ -166,6 +166,8 @@ class Client:
     async def wait_for_brokers(self) -> None:
         """Wait until all brokers are connected and apply this client's filters."""
         async with self._deadline("some brokers are unreachable"):
+            # `_probe` counts the brokers with the current filters. `broker_count` is 0 until a
+            # broker has greeted.
             while await self._probe() < max(1, self._session.broker_count):
                 self._require_usable()
                 await asyncio.sleep(PROBE_SECONDS)
@@ -177,6 +179,7 @@ class Client:
         """
         async with self._closing:
             try:
+                # Offline, published events can only be handed over by reconnecting.
                 if self._dialler is None and self._session.has_unconfirmed_events():
                     await self.resume()
                 await self.flush()
@@ -238,6 +241,7 @@ class Client:
             await asyncio.sleep(REDIAL_SECONDS)
 
     async def _unsubscribe_all(self) -> None:
+        """Remove all filters if connected, and wait for one probe to follow the removals."""
         session = self._session
         if session.link and session.state.wants:
             for text in session.state.wants:
@@ -282,8 +286,10 @@ class Client:
         await self._until(lambda: session.link or not self._dialler)
         link = session.link
         sent = session.state.sent
+        # `disconnect` was called, so no broker is reachable.
         if link is None:
             return 0
+        # The session replaces this empty tuple when the echo arrives.
         session.echoes[token] = ()
         link.send(Probe(session.state.me, token))
         try:

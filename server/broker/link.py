@@ -113,6 +113,7 @@ class AcknowledgedLink:
             size = 0
             while self.unsent and len(batch) < FRAME_MESSAGES and size < FRAME_BYTES:
                 batch.append(message := self.unsent.popleft())
+                # Estimate the size from filters and events, which are JSON texts.
                 size += sum(map(len, getattr(message, "filters", ())))
                 size += len(getattr(message, "event", ""))
             self.line, frame = frames.send(self.line, batch)
@@ -145,6 +146,7 @@ class AcknowledgedLink:
         # A client that talks but acknowledges nothing would stall its publishers for ever.
         if not (self.is_to_client and self.line.unacknowledged):
             self.missed_heartbeats = 0
+        # Otherwise a call is already scheduled.
         if self.next_slice is None:
             self.handle_messages()
 
@@ -181,6 +183,7 @@ class AcknowledgedLink:
 
     def on_frame(self, number: int, batch: Any) -> None:
         """Queue a frame's messages. Raises ValueError if it is out of order or over a limit."""
+        # The returned acknowledgement is unused: one is sent only after the frame is handled.
         self.line, _, accepted = frames.receive(self.line, Frame(number, batch))
         if accepted is None:
             raise ValueError(f"expected frame {self.line.expected}, got {number}")
@@ -203,6 +206,7 @@ class AcknowledgedLink:
                     self.owner.on_message(self, codec.decode(batch.popleft(), self.allowed))
                 if not batch:
                     self.unhandled.popleft()
+                # At a client's end (`TO_CLIENT`) there is no time limit.
                 if monotonic() >= deadline and self.allowed is not codec.TO_CLIENT:
                     self.next_slice = self.loop.call_soon(self.handle_messages)
                     return
@@ -213,7 +217,7 @@ class AcknowledgedLink:
         self.missed_heartbeats += 1
         if self.missed_heartbeats > MAX_MISSED_HEARTBEATS:
             self.close()
-        elif self.allowed:
+        elif self.allowed:  # the peer's greeting has been accepted
             self.wire.send_line(json_line({"ack": self.last_ack}))
 
     def on_reject(self, wire: Connection, reason: str) -> None:
@@ -233,6 +237,8 @@ class AcknowledgedLink:
         self.closed.set()
         self.timer.cancel()
         self.wire.ignore_input()
+        # There is no transport if dialling failed. A rejected connection closes by itself, once the
+        # peer has had time to read the error.
         if hasattr(self.wire, "transport") and not self.wire.is_rejected:
             self.wire.transport.abort()
         self.owner.on_close(self)

@@ -51,6 +51,7 @@ class BrokerRouter:
         self.apply(*self.node.handle(sender, message))
 
     def link_down(self, peer: str, undelivered: Iterable[Message]) -> None:
+        """Tell the node that `peer` is gone, and hand back what may not have reached it."""
         self.apply(*self.node.link_down(peer))
         for message in undelivered:
             self.apply(*self.node.returned(peer, message))

@@ -97,6 +97,7 @@ class BrokerService:
         link.session = codec.text(hello.get("session", ""))
         # The protocol assumes that both ends detect a disconnect before they reconnect.
         if previous := self.links.get(peer):
+            # A client picks one session ID for its lifetime, so another ID is another client.
             if previous.session != link.session:
                 previous.reject(NAME_TAKEN)
             previous.close()
@@ -158,7 +159,7 @@ class BrokerService:
             validated_attributes(message.event)
         elif getattr(message, "subscriber", link.peer) != link.peer:
             raise ValueError(f"expected the subscriber {link.peer}, got {message.subscriber}")
-        elif getattr(message, "t", None) == 0:
+        elif getattr(message, "t", None) == 0:  # `t` is the client's sequence number
             raise ValueError("sequence numbers start at 1, got 0")
 
     def validate_broker_message(self, link: AcknowledgedLink, message: Any) -> None:
@@ -208,6 +209,7 @@ class BrokerService:
         This cannot deadlock: a broker never waits for the neighbour that waits for it, the brokers
         form a tree, and clients acknowledge unconditionally.
         """
+        # `receivers` are the links on which the unacknowledged input of `link` caused output.
         for link, receivers in list(self.downstream.items()):
             if not link.is_to_client:
                 receivers.discard(link)
@@ -221,6 +223,7 @@ class BrokerService:
         if link.error not in ("", NAME_TAKEN) and error != self.last_error:  # once, not per redial
             self.last_error = error
             self.warn(error)
+        # Otherwise the peer was never admitted, or a newer link has replaced this one.
         if self.links.get(link.peer) is link:
             del self.links[link.peer]
             self.router.link_down(

@@ -66,6 +66,7 @@ class ClientSession:
             self.outbox.append(message)
 
     def apply(self, reaction: clients.ClientReaction) -> None:
+        """Adopt the subscriber state that a client algorithm returned, and send its messages."""
         self.state = replace(reaction.subscriber, asked=())  # a ghost variable, which only grows
         for message in reaction.sends:
             self.send(message)
@@ -117,15 +118,18 @@ class ClientSession:
             for event in events:
                 self.inbox.append(event)
             raise
+        # The broker will deliver these again, and they must not count as duplicates.
         self.seen.difference_update(map(event_id, events))
 
     def on_progress(self) -> None:
+        """Acknowledge what has arrived, unless the client is leaving, and wake its waiters."""
         if self.link and not self.is_leaving:
             self.link.acknowledge()
             self.link.wire.flush()
         self.changed.set()
 
     def on_close(self, link: AcknowledgedLink) -> None:
+        """Detach if `link` is the current one, and keep its unconfirmed events to resend."""
         if link is self.link:
             self.link = None
             self.state = clients.detach(self.state)

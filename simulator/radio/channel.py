@@ -95,6 +95,7 @@ class RadioChannel:
 
     def sense(self, sender: int) -> None:
         """Transmit if the channel is idle; otherwise back off and sense again."""
+        # The total power, in mW, that reaches this node from the ongoing transmissions.
         heard = sum([self.power[other.frame.sender][sender] for other in self.transmissions])
         if heard < self.sensitivity:
             self.attempts[sender] = 0
@@ -117,7 +118,7 @@ class RadioChannel:
                 and not self.is_transmitting[receiver]
                 and power[receiver] >= self.sensitivity
             ):
-                transmission.log_probability[receiver] = 0.0
+                transmission.log_probability[receiver] = 0.0  # log(1): no bit error so far
         for other in self.transmissions:
             other.log_probability.pop(sender, None)  # the radio is half duplex
         self.transmissions.append(transmission)
@@ -137,6 +138,7 @@ class RadioChannel:
             self.busy[sender] = False
         self.on_transmitted(transmission.frame)
         for receiver, log_probability in transmission.log_probability.items():
+            # The logarithm 0 means certain reception, which needs no random number.
             if log_probability == 0.0 or self.rng.random() < exp(log_probability):
                 self.on_received(receiver, transmission.frame)
 

@@ -128,6 +128,7 @@ class Experiment:
             on_transmitted=self.on_transmitted,
         )
         self.join_threshold = 10 ** (world.joins / 10)  # from dBm to mW
+        # By subscriber: the events that it should receive.
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
         # By subscriber and event: the hops and the delay of the first delivery.
         self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
@@ -147,6 +148,8 @@ class Experiment:
     def advance(self, seconds: float) -> bool:
         """Simulate up to `seconds` more, and return whether the run has time left."""
         until = min(self.now + seconds, self.world.lasts)
+        # The heap's first entry starts with the earliest time. It is never empty, because
+        # `move_nodes` always schedules itself again.
         while self.queue[0][0] <= until:
             self.now, _, callback, arguments = heappop(self.queue)
             self.radio.now = self.now
@@ -156,6 +159,7 @@ class Experiment:
 
     def metrics(self) -> Metrics:
         """Return the metrics of the run so far."""
+        # The (hops, delay) of each first delivery.
         samples = [pair for delivered in self.deliveries.values() for pair in delivered.values()]
         subscribers = len(self.deliveries)
         possible = len(self.published_at) * subscribers  # every subscriber has every filter

@@ -51,11 +51,13 @@ def failure_scenario(
     """
     relevant = {*brokers, failure.subscriber}
     moves = [entry for entry in history if entry.node in relevant]
+    # The index of the first move after the publication.
     position = next(
         (k for k, entry in enumerate(moves) if entry.time > failure.published_at), len(moves)
     )
     first = max(0, position - before)
     start = moves[first].time if first < len(moves) else failure.published_at
+    # Each node's latest next hop before the first kept move.
     parents = {entry.node: entry.to for entry in history if entry.time < start}
     at_publication = {e.node: e.to for e in history if e.time <= failure.published_at}
     home = at_publication.get(failure.publisher)
@@ -84,7 +86,7 @@ def failure_scenario(
 
 def leader(hops: Mapping[str, str | None], broker: str) -> str | None:
     """Return the broker that the next hops lead to, or None if they form a cycle."""
-    for _ in hops:
+    for _ in hops:  # a path without a cycle visits each broker at most once
         hop = hops[broker]
         if hop is None:
             return broker

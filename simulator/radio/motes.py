@@ -82,6 +82,7 @@ class Mote:
     def handle(self, event: str, *arguments: Any) -> None:
         """Call the node's handler for `event`, and send what it returns."""
         result = getattr(self.node, event)(*arguments)
+        # Adopt the node's new state. These handlers have exactly one outcome.
         ((self.node, sends),) = parse_outcomes(result, self.node, event)
         for send in sends:
             self.dispatch(send)
@@ -104,6 +105,7 @@ class Mote:
         data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0))
         queue = self.unacknowledged.setdefault(to, deque())
         queue.append(data)
+        # Only one message per receiver is in flight; later ones wait their turn.
         if len(queue) == 1:
             self.send_first(to)
 
@@ -119,6 +121,7 @@ class Mote:
     def on_transmitted(self, to: str, payload: Any) -> None:
         """Start the acknowledgement timer, or go on to the next message if none is expected."""
         queue = self.unacknowledged.get(to)
+        # Ignore an acknowledgement, or a message that has meanwhile left the queue.
         if not (isinstance(payload, Data) and queue and queue[0] is payload):
             return
         if self.wants_acks and self.needs_ack(payload.message):
@@ -277,12 +280,14 @@ class BrokerMote(Mote):
         next_hop = self.station.member.hop
         if sender == next_hop and self.is_dropped_by(sender, payload):
             self.disconnect(sender)
+        # A tree link exists only while one end is the other's next hop.
         if payload.hop != self.name and sender != next_hop and self.node.linked(sender):
             self.disconnect(sender)  # it has chosen another next hop
         has_same_leader = payload.beat.leader == self.station.member.leader
         if self.keeps_next_hop(next_hop, sender) and has_same_leader:
             return
         result = self.station.receive(sender, payload.beat)
+        # The overlay first gives its current next hop time to relay this round.
         if result is LATER:
             self.env.schedule(self.env.world.period / 2, self.on_deferred_beacon, sender, payload)
         elif result is not None:

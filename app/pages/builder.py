@@ -102,6 +102,7 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
     # Only the nodes that take part in the trace or its violation need a lifeline.
     active = active_nodes(arrows, (*rows, *next_rows), topologies) | nodes.in_violation
     title, sentence, detail, setting = presenter.captions(messages)
+    # The critical step is the first after which the violation is unavoidable.
     critical_row = None
     if (critical_step := presenter.critical_step()) is not None:
         critical_row = row_of(numbers, critical_step)
@@ -151,9 +152,11 @@ def messages_by_row(
     messages = trace.system.presenter.messages(trace)
     for step in next_steps:
         in_flight = [message for message in messages if message.ended_at is None]
+        # Sets `ended_at` and the fate of the message that this step consumes, if any.
         consume_message(LinkSlots.of(step.model), step, in_flight)
     for message in messages:
         message.sent_at = row_of(numbers, message.sent_at)
+        # These two stay None if the message is still in flight, or never returns.
         message.ended_at = message.ended_at and row_of(numbers, message.ended_at)
         message.returned_at = message.returned_at and row_of(numbers, message.returned_at)
     return messages
@@ -193,6 +196,7 @@ def end_caption(trace: Trace) -> str:
     if trace.loop_start is not None:
         return f"↻ Repeats forever from step {trace.loop_start + 1}."
     if (prop := property_of(trace)) is None:
+        # The only violation without a property of the model is an exception.
         return "✗ A handler raises an exception."
     match prop.kind:
         case PropertyKind.REACHABILITY:

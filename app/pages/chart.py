@@ -60,6 +60,7 @@ def text_width(text: str) -> float:
 
 
 def character_width(char: str) -> float:
+    """Estimate a character's width in pixels. Non-ASCII characters are assumed to be wide."""
     if char in CHARACTER_WIDTHS:
         return CHARACTER_WIDTHS[char]
     if not char.isascii():
@@ -176,6 +177,7 @@ class Chart:
         self.tips = [self.place_tip(arrow) for arrow in view.arrows]  # and of its head
         self.labels: dict[int, tuple[str, Box]] = {}  # by arrow
         self.place_labels()
+        # The SVG of the bars that show TCP connections. Their labels take what room is left.
         self.connections = [*map(self.draw_connection, connection_bars(view.topologies, self.x))]
 
     def y(self, step: float) -> float:
@@ -202,6 +204,7 @@ class Chart:
         """Return the end of an arrow. An undelivered message stops just short of its receiver."""
         message = arrow.message
         x = self.x[message.receiver]
+        # 1 if the arrow points to the right, otherwise -1.
         direction = 1 if x > self.x[message.sender] else -1
         # A message that is still in flight ends at the bottom of the last row.
         if message.ended_at is None:
@@ -229,8 +232,10 @@ class Chart:
         )
         # Every arrow gets its shortest label before any takes more room.
         for index in order:
+            # An arrow's `labels` are ordered from longest to shortest.
             self.place_label(index, arrows[index].labels[-1:])
         for index in order:
+            # Now take the longest label that fits, if possible with a word such as "lost".
             fate = FATE_LABELS.get(arrows[index].message.fate)
             suffixes = (f" {fate}", "") if fate else ("",)
             self.place_label(
@@ -303,6 +308,7 @@ class Chart:
 
         A lasso is an execution that ends in a cycle. The rows after `view.loop` repeat forever.
         """
+        # If no next steps follow, the lifelines end above the last row, which holds a caption.
         bottom = self.height - (0 if self.view.next_rows else self.row_height)
         for x in self.x.values():
             yield f'<line class="life" x1="{x}" x2="{x}" y1="0" y2="{bottom}"/>'
@@ -416,6 +422,7 @@ class Chart:
         if message.returned_at is not None:
             direction = 1 if x2 > x1 else -1
             y = self.y(message.returned_at) + 5
+            # From beside the cross to the sender, in the row in which the message returns.
             back = f"M{x2 - 8 * direction:.0f} {y2:.0f}L{x1 + 4 * direction} {y:.0f}"
             markup += f'<path class="back" d="{back}" marker-end="url(#b)"/>'
         return self.group(index, markup)

@@ -51,6 +51,7 @@ def readable_fields(record: object) -> dict[str, object]:
     """Return the stored attributes, or an enum's name and value. Properties are not called."""
     if isinstance(record, Enum):
         return {"name": record.name, "value": record.value}
+    # Classes and modules are not a node's data, so a condition may not look inside them.
     if isinstance(record, type | ModuleType):
         return {}
     return named_fields(record) | attributes(record)

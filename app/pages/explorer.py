@@ -130,6 +130,7 @@ class Explorer:
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
         # Addresses name steps by these numbers, which survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
+        # The inverse: the step that each number stands for.
         self.steps_by_id: dict[int, Step] = {}
         self.digests = digests or {}  # of the model's files when it was loaded
         # Turns a node's snapshot back into an object.
@@ -148,7 +149,9 @@ class Explorer:
             for step in model.steps
         ]
         self.steps_by_id |= zip(self.ids, model.steps, strict=True)
+        # By property, its counterexample with the step indices of this build.
         self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
+        # The state graph, expanded on demand and shared by the look-aheads.
         self.graph = LazyGraph(self.model)
         # The budget counts transitions, and each state tries every step of the model.
         max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))
@@ -177,6 +180,8 @@ class Explorer:
             return render(Execution(steps, address.initial), selected)
 
         with self.lock:
+            # RebuildModel means that the model is outdated. `with_model` then rebuilds it and calls
+            # `attempt` again.
             with suppress(RebuildModel):
                 return attempt(self.model)
             return self.builder.with_model(attempt)
@@ -259,6 +264,7 @@ class Explorer:
                     return with_violation(trace, name, loop, known.violation)
             if name in (NO_EXCEPTION, *self.lookaheads):
                 with suppress(ReplayMismatch):
+                    # Check the path as a finite trace: no cycle, and no particular violation.
                     return with_violation(trace, name, None, None)
         return trace
 
@@ -270,6 +276,7 @@ class Explorer:
         numbers = count(trace.length + 2)  # a heading takes the row after the last step
         # The many partitions come last, so that the limit on next steps hides nothing else.
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
+            # The step number 0 is a placeholder, which is replaced below.
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
             if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
                 # A clock tick is offered twice: once alone, and once repeated until something
@@ -287,6 +294,7 @@ class Explorer:
         while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
             if tick.error or self.graph.enabled(self.graph.node_of(tick.after)) != enabled:
                 break
+            # Only the resulting state is used, so the step number 0 is a placeholder.
             later = execute_step(tick.presenter, self.model, 0, tick.index, tick.after)
             if isinstance(later, Disabled) or later.error:
                 break
@@ -401,7 +409,10 @@ class Explorer:
         return f"{links}{form}{error_html}{self.render_properties(path, states)}"
 
     def first_violations(self, states: list[State]) -> dict[str, int]:
-        """Return, for each property violated so far, the first step that violates it."""
+        """Return, for each property violated so far, the first step that violates it.
+
+        `states` are those of an execution, so index n is the state after step n.
+        """
         first_steps = {}
         for name, lookahead in self.lookaheads.items():
             nodes = (lookahead.graph.node_of(state) for state in states)

@@ -55,6 +55,7 @@ def field_table(value: object) -> Table:
     # A `Snapshot` is a frozen copy of a mutable node. It lists its values by attribute path.
     if isinstance(value, Snapshot):
         return [(path, [truncate(text, MAX_CELL)]) for path, text in value.paths().items()]
+    # A value without fields gets a single row with an empty name.
     contents = named_fields(as_data(value)) or {"": value}
     return [(name, lines(content)) for name, content in contents.items()]
 
@@ -86,6 +87,7 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
     def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
         """Return one message's labels, from all fields that fit down to its type's name."""
         if not field_texts:
+            # No named fields: show the items of a plain tuple, or else the whole message.
             items = message if type(message) is tuple and message else (message,)
             return text_labels(" ".join(map(compact, items)))
         kind = type(message)

@@ -28,7 +28,10 @@ from .view import Arrow, Row, Table, Topology, truncate
 
 
 class NetworkPagePresenter(PagePresenter):
+    """Describes the trace of a user-defined network for its HTML page."""
+
     def captions(self, messages: list[fates.TrackedMessage]) -> Captions:
+        """Return the text above the chart: a title, the outcome and the model's settings."""
         sentence, detail = describe_outcome(self.trace)
         return Captions(
             title=" · ".join(filter(None, (self.trace.model.name, self.trace.property))),
@@ -38,6 +41,7 @@ class NetworkPagePresenter(PagePresenter):
         )
 
     def node_layout(self) -> NodePlacement:
+        """Keep the nodes in the model's order, and mark those that the violation names."""
         names = tuple(node_states(self.trace.model, self.trace.vectors[0]))
         return NodePlacement(
             kinds=dict.fromkeys(names, "node"),
@@ -52,6 +56,7 @@ class NetworkPagePresenter(PagePresenter):
         source, target = arguments.get("from"), arguments.get("to")
         headline = str(step)
         if type(step.consumed) is tuple:
+            # Show a plain tuple message without the quotes around its strings.
             headline = headline.replace(display_value(step.consumed), compact(step.consumed))
         headline = shorten_enums(headline)
         # The arrow already shows the sender.
@@ -73,6 +78,7 @@ class NetworkPagePresenter(PagePresenter):
             time="" if step.time is None else format_seconds(step.time),
             is_tick=is_tick(step.step),
         )
+        # `with_link` adds a line between two nodes if the step connects or disconnects them.
         return row if step.error is not None else with_link(row, step)
 
     def arrows(self, messages: list[fates.TrackedMessage]) -> tuple[Arrow, ...]:
@@ -100,6 +106,7 @@ class NetworkPagePresenter(PagePresenter):
         connected = {(c.node, c.peer) for c in connections}
         live = {(c.node, c.peer) for c in connections if c.is_live}
         half_open = (*half_open_ends(model, state, [*nodes]), *sorted(connected - live))
+        # Each link once, as a sorted pair. A half-open end does not count as a link.
         links = {
             (min(name, peer), max(name, peer))
             for name, value in nodes.items()
@@ -144,6 +151,7 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
     name = trace.property.replace("_", " ")
     violation = display_violation(trace.violation)
     values = [f"{key} = {truncate(shorten_enums(text), 200)}" for key, text in violation.values]
+    # `conjunct` is the text of the part of the property that failed.
     subject = violation.conjunct or name
     if violation != trace.violation:  # a built-in text, which does not name the property
         subject = name

@@ -62,6 +62,8 @@ REDUNDANT_CHANGES = r"N|C|publishers|P\(|greets"  # already shown by the topolog
 
 
 class PubSubPagePresenter(PagePresenter):
+    """Describes the trace of a publish/subscribe scenario for its HTML page."""
+
     def __init__(self, trace: Trace) -> None:
         super().__init__(trace)
         self.config = config_of(trace)
@@ -72,6 +74,7 @@ class PubSubPagePresenter(PagePresenter):
         self.code: dict[str, str] = {}  # the pseudocode lines that the rows so far execute
 
     def captions(self, messages: list[fates.TrackedMessage]) -> Captions:
+        """Return the text above the chart: a title, and an explanation of the violation."""
         trace = self.trace
         scenario = self.config.scenario
         explanation = explanations.explain_violation(trace, messages)
@@ -219,6 +222,7 @@ def check_flags(config: ScenarioConfig) -> list[str] | None:
     flags = []
     if config.protocol != bundled.protocol:
         flags.append(f"--protocol {config.protocol}")
+    # A world is a preset of network assumptions. The default one needs no flag.
     if config.assume.world != "real":
         flags.append(f"--world {config.assume.world}")
     assumed, actual = asdict(defaults.assume), asdict(config.assume)
@@ -230,6 +234,7 @@ def check_flags(config: ScenarioConfig) -> list[str] | None:
     for name in ("losses", "repeats"):
         if getattr(free, name) != getattr(bundled.free, name):
             flags.append(f"--{name} {getattr(free, name)}")
+    # A reading is a choice between interpretations of ambiguous pseudocode.
     default_readings = defaults.readings.as_dict(config.protocol)
     for name, choice in config.readings.as_dict(config.protocol).items():
         if choice != default_readings[name]:
@@ -288,6 +293,7 @@ def build_arrow(message: fates.TrackedMessage, subject: str) -> Arrow:
     full = describe(value) if type(value) in KINDS else str(value)
     rows: Table = []
     for name, content in (named_fields(value) if is_dataclass(value) else {}).items():
+        # A tuple field gets one line for each of its items.
         parts = content if isinstance(content, tuple) else (content,)
         items = [str(tuple(part)) if isinstance(part, tuple) else str(part) for part in parts]
         rows.append((field_labels.get(name, name), items))
@@ -320,6 +326,7 @@ def merge_route_changes(sentences: list[str]) -> tuple[str, ...]:
         match = re.fullmatch(
             r"(\S+ now reaches )(\S+)( through \S+, no longer through \S+)", sentence
         )
+        # Any other sentence is its own key, and so comes out unchanged.
         prefix, subscriber, rest = match.groups() if match else (sentence, "", "")
         groups[prefix, rest].append(subscriber)
     return tuple(
@@ -342,6 +349,7 @@ def broker_order(overlay: Overlay) -> list[str]:
         left, right = children[broker][:half], children[broker][half:]
         return [*(n for b in left for n in walk(b)), broker, *(n for b in right for n in walk(b))]
 
+    # A root follows no broker, so the roots are listed under None.
     ordered = [name for root in children[None] for name in walk(root)]
     # brokers on a cycle have no root
     return [*ordered, *(b for b, _ in overlay.parents if b not in ordered)]
@@ -377,6 +385,7 @@ def node_table(value: Broker | Subscriber | Publisher) -> Table:
     ]
     if value.histories:
         rows.append(("sent to", [*map(format_history, value.histories)]))
+    # Only the brokers of some protocols have these fields.
     extra_fields = [name for name in ("directions", "greeted", "custody") if hasattr(value, name)]
     return [
         *rows,

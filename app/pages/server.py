@@ -111,6 +111,7 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
                 result = explorer.find(path, where)
             except ConditionError as error:
                 return explorer.page(path, selected, str(error))
+            # A string says why no state was found. Otherwise, redirect to the state found.
             if isinstance(result, str):
                 return explorer.page(path, selected, result)
             return bottle.HTTPResponse(

@@ -34,8 +34,10 @@ def event_text(text: str) -> str:
 def affected_nodes(view: TraceView, index: int) -> list[str]:
     """Return a row's actor, and the nodes that it connects, disconnects, partitions or heals."""
     row = view.rows[index]
+    # Row 0 is the initial state, which is compared with itself.
     before = view.topologies[max(index - 1, 0)]
     after = view.topologies[index]
+    # The (sender, receiver) pairs that this row blocks or unblocks.
     pairs = sorted({*before.blocked} ^ {*after.blocked})
     if row.link and row.link_label:
         pairs.append(row.link)
@@ -55,6 +57,7 @@ def log(view: TraceView) -> str:
         for node in dict.fromkeys([*affected_nodes(view, number), *sending]):
             clock = clocks[node]
             host = host_name(node)
+            # Merge in each sender's clock as of the send, then count the node's own event.
             for message in arriving:
                 if message.receiver == node:
                     for name, count in sent.get((message.sender, message.sent_at), {}).items():

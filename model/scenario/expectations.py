@@ -54,6 +54,7 @@ def _read_expected(table: Table, name: str) -> Expected:
         steps = Table(path, value, (WITHIN,)).require(WITHIN, _HINT)
         if isinstance(steps, bool) or not isinstance(steps, int) or not 0 <= steps < 2**31:
             raise FieldError((*path, WITHIN), show(steps), "not a number of steps", _HINT)
+        # True: a violation is expected, within `steps` steps.
         return Expected(name, True, steps)
     if value not in (HOLDS, VIOLATED):
         raise FieldError(path, show(value), "no such expectation", _HINT)
@@ -68,6 +69,7 @@ def check_expectations(
     `readings` names a set of interpretations of the papers. An entry without a protocol has
     `default_protocol`. `protocols` are the known names; None accepts any.
     """
+    # The index of the first entry for each (protocol, readings) pair.
     seen: dict[tuple[str, str | None], int] = {}
     for number, expectation in enumerate(expect):
         path: KeyPath = ("expect", number) if len(expect) > 1 else ("expect",)

@@ -68,6 +68,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
     header: KeyPath = ()
     quotes: str | None = None  # the delimiter of the open multi-line string
     for number, line in enumerate(map(str.strip, text.split("\n")), 1):
+        # An odd number of triple quotes opens or closes a multi-line string, which is skipped.
         opens = None if quotes else next((q for q in ('"""', "'''") if line.count(q) % 2), None)
         if quotes:
             quotes = None if line.count(quotes) % 2 else quotes
@@ -76,6 +77,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
             header = tuple(part.strip("\"'") for part in _KEY_PART.findall(line.partition("]")[0]))
             lines.setdefault(header, number)
             if line.startswith("[["):
+                # An array of tables: the path also has the index of this element.
                 seen[header] += 1
                 header = (*header, seen[header] - 1)
                 lines.setdefault(header, number)

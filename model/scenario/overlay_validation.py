@@ -18,6 +18,7 @@ def check_leaders(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
     """
     path = ("network", "leaders")
     actual = show(scenario.leaders)
+    # For each broker, the leader found so far for its component.
     leader_of: dict[str, str] = {}
     for leader in scenario.leaders:
         if leader not in component:
@@ -68,6 +69,7 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
                 "not supported by this kind of overlay",
                 hint,
             )
+    # The budgets of unscripted steps that only the other kind of overlay supports.
     budgets = ("broker_moves", "merges", "link_failures") if has_heartbeats else ("link_changes",)
     for name in budgets:
         if count := getattr(scenario.free, name):
@@ -112,6 +114,7 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
             )
             problem = f"{broker} reaches {unlinked[0]} by radio but not by links"
             raise FieldError(("network", "links"), show(scenario.links), problem, hint)
+        # The initial leader must be the one that the heartbeat protocol would elect.
         leader = min(reachable[broker], key=priority)
         if leader not in scenario.leaders:
             reason = (
@@ -146,6 +149,7 @@ def overlay_warnings(scenario: Scenario) -> Iterator[str]:
                 f"move {move.id}: {format_names(sorted(pair))} are never in radio range, so this"
                 " move never happens"
             )
+        # Brokers that start in range need a link-up only after a crash or a link-down.
         can_go_down = crashes or ("link-down", pair) in changes
         if move.do == "link-up" and pair in in_range and not can_go_down:
             yield (

@@ -113,6 +113,7 @@ def parse_scenario(
             where, None, "nested too deeply", "no value of a scenario needs more than three levels"
         ) from None
     except ValueError as error:
+        # tomllib raises a plain ValueError for an integer beyond the limit on digits.
         detail = (
             str(error)
             if isinstance(error, tomllib.TOMLDecodeError)
@@ -166,6 +167,7 @@ def _read_scenario(data: object) -> Scenario:
 
     References between the sections are not checked here.
     """
+    # None defers the check for unknown keys, because a newer format may have more of them.
     top = Table((), data, None)
     if problem := formats.newer_version_problem(top.get("format")):
         raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
@@ -240,6 +242,7 @@ def _read_overlay(data: object) -> Heartbeats | None:
     if table.data:
         table.require("kind", 'add kind = "heartbeat" for an overlay maintained by heartbeats')
     if table.choice("kind", ("abstract", "heartbeat"), "abstract") == "abstract":
+        # Without heartbeats, the overlay (the tree of brokers) changes only by moves.
         table.reject_unknown_keys(("kind",))
         return None
     path = (*table.path, "radio")
@@ -295,6 +298,7 @@ def _read_move(table: Table) -> ScenarioMove:
             raise FieldError(table.path, None, problem, "set exactly one")
         # "client" is the first argument in MOVES; replace it by the key that the table uses.
         required = (client[0], *required[1:])
+    # `replay` says whether a subscriber that attaches wants the events that it missed.
     optional = ("replay",) if do == "attach" and "subscriber" in required else ()
     table.reject_unknown_keys(("id", "do", "after", "when", *required, *optional))
     for key in required:
@@ -304,6 +308,7 @@ def _read_move(table: Table) -> ScenarioMove:
         raise FieldError(
             (*table.path, "replay"), show(replay), "not a boolean", "expected true or false"
         )
+    # The other arguments are plain names; "link" and "state" are parsed below.
     arguments = {key: table.name(key) for key in required if key not in ("link", "state")}
     return ScenarioMove(
         id=table.name("id"),
@@ -342,6 +347,7 @@ def _read_assumptions(table: Table) -> Assumptions:
                 f"{format_names([kind])} is not a message kind",
                 choices_hint("kinds", MESSAGE_KINDS, kind.upper()),
             )
+    # A world is a named preset of the assumptions.
     world = table.choice("world", tuple(WORLDS)) if "world" in table.data else None
     return Assumptions(
         **chosen, lossy=tuple(kind for kind in MESSAGE_KINDS if kind in lossy), world=world

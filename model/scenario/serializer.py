@@ -85,6 +85,7 @@ def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:
 
 
 def _move_table(move: ScenarioMove) -> JSON:
+    """Return a move as a `[[moves]]` table, without the fields that are unset or default."""
     values = {
         field.name: getattr(move, field.name)
         for field in fields(ScenarioMove)

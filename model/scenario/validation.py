@@ -159,6 +159,7 @@ def _components(scenario: Scenario) -> dict[str, list[str]]:
         joined.add(frozenset((u, v)))
         neighbours[u].append(v)
         neighbours[v].append(u)
+        # Merge the smaller component into the larger, so that few entries change.
         small, large = sorted((component[u], component[v]), key=len)
         large += small
         component |= dict.fromkeys(small, large)
@@ -270,6 +271,7 @@ def _check_order(scenario: Scenario) -> None:
         while current not in visited:
             visited[current] = len(visited)
             current = next(other for other in blocked[current].after if other in blocked)
+        # `visited` has each move's position in the walk. Drop the moves that precede the cycle.
         cycle = [*list(visited)[visited[current] :], current]
         raise FieldError(
             ("moves", ids[current], "after"),
@@ -287,6 +289,7 @@ def _topological_order(
     for move in moves:
         for other in move.after:
             followers.setdefault(other, []).append(move)
+    # For each move, how many of the moves that it waits for are not yet in `ordered`.
     missing = {move.id: len(move.after) for move in moves}
     ordered = [move for move in moves if not move.after]
     for move in ordered:  # extended during iteration
@@ -313,6 +316,7 @@ def warnings(scenario: Scenario) -> tuple[str, ...]:
 
 def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
     """Yield a warning for the filters and events that can play no part in a run."""
+    # The checks below match every filter against every event, which would take too long.
     if len(scenario.filters) * len(scenario.events) > 1_000_000:
         yield (
             f"{len(scenario.filters)} filters and {len(scenario.events)} events: too many to"
@@ -335,6 +339,7 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[str]:
         if not any(matches(f, e.attributes) for _, f in scenario.filters)
     ]
     published = {move.event for move in scenario.moves}
+    # With a budget of unscripted publications, any event may be published.
     unpublished = (
         [e.name for e in scenario.events if e.name not in published]
         if not scenario.free.publish
@@ -428,9 +433,11 @@ def log10_interleavings(scenario: Scenario) -> float:
         (scenario.free.repeats, 1),
     )
     steps = len(ordered) + sum(budget for budget, _ in free)
+    # lgamma(n + 1) is ln(n!). The formula divides steps! by the size of each set in `bit`.
     logarithm = math.lgamma(steps + 1) - sum(
         math.log(descendants.bit_count()) for descendants in bit.values()
     )
+    # Steps of one kind are interchangeable: multiply by options**budget / budget!.
     logarithm += sum(
         budget * math.log(max(options, 1)) - math.lgamma(budget + 1) for budget, options in free
     )

@@ -38,6 +38,7 @@ def diff_slot(old: Value, new: Value) -> Iterator[str]:
         case ScenarioBudget(), ScenarioBudget():
             yield from _diff_budget(old, new)
         case tuple(), tuple():
+            # A plain tuple is a queue of messages.
             yield from diff_queue(old, new)
         case _:
             yield f"{display_value(old)} → {display_value(new)}"
@@ -81,6 +82,7 @@ def _diff_broker(old: Broker, new: Broker) -> Iterator[str]:
             yield f"Q({s}) {_format_list(old.queue(s))} → {_format_list(new.queue(s))}"
     for s in sorted({history.subscriber for history in (*old.histories, *new.histories)}):
         if old.history(s) != new.history(s):
+            # A history records the events sent to one subscriber, so that they can be replayed.
             yield f"sent to {format_history(new.history(s))}"
 
 
@@ -96,6 +98,7 @@ def _diff_directions(old: ArrowBroker, new: ArrowBroker) -> Iterator[str]:
     for s in sorted({s for s, _ in (*old.directions, *new.directions)}):
         if old.direction(s) != new.direction(s):
             yield f"P({s}) {old.direction(s) or '–'} → {new.direction(s) or '–'}"
+    # `greeted` has each neighbour to which the broker has sent a handshake, with its role.
     for z, role in new.greeted:
         if old.role(z) != role:
             yield f"greets {z}, as its {role}"
@@ -119,6 +122,7 @@ def _diff_subscriber(old: Subscriber, new: Subscriber) -> Iterator[str]:
         yield f"t {old.sent} → {new.sent}"
     # `owed` holds the events that must be delivered to the subscriber.
     yield from _diff_members("owed", old.owed, new.owed)
+    # `unwanted` holds the missed events whose replay it declined.
     yield from _diff_members("unwanted", old.unwanted, new.unwanted)
     # `received` and `published` only grow, so their tails are the new events.
     for e in new.received[len(old.received) :]:
@@ -165,6 +169,7 @@ def _diff_overlay(old: Overlay, new: Overlay) -> Iterator[str]:
 
 
 def _diff_budget(old: ScenarioBudget, new: ScenarioBudget) -> Iterator[str]:
+    """Yield the new count of each kind of unscripted (free) step whose allowance changed."""
     for name, remaining in new.left:
         if old.remaining(name) != remaining:
             yield f"free {name} left: {remaining}"
@@ -178,6 +183,7 @@ def format_slot(value: Value) -> Iterator[str]:
         case Subscriber():
             wants = _format_list(value.wants)
             yield f"{_format_attachment(value)}  wants {wants}  t = {value.sent}"
+            # `owed` holds the events that must be delivered to the subscriber.
             yield f"owed {_format_list(value.owed)}  received {_format_list(value.received)}"
             if value.last_timestamp:
                 yield f"last timestamp {value.last_timestamp}"
@@ -188,6 +194,7 @@ def format_slot(value: Value) -> Iterator[str]:
         case Overlay():
             yield from _format_overlay(value)
         case ScenarioBudget():
+            # The scripted moves taken so far, then how many unscripted steps of each kind remain.
             yield f"moves fired: {_format_list(value.fired)}"
             yield "free: " + (", ".join(f"{name} {n}" for name, n in value.left) or "nothing")
         case tuple():
@@ -204,6 +211,7 @@ def _format_broker(i: Broker) -> Iterator[str]:
     )
     yield "R = " + _format_set(f"({f}, {z}, {s})" for f, z, s in i.routing)
     if isinstance(i, ArrowBroker):
+        # The repaired protocol also keeps a next hop per subscriber (P) and link handshakes.
         yield "P = " + _format_set(f"{s}: {z}" for s, z in i.directions)
         yield "greeted = " + _format_set(f"{z}: as {role}" for z, role in i.greeted)
     yield "T = " + _format_set(f"{s}: {format_timestamp(t)}" for s, t in i.timestamps)
@@ -225,6 +233,7 @@ def _format_overlay(overlay: Overlay) -> Iterator[str]:
     if isinstance(overlay, HeartbeatOverlay):
         yield "radio links " + ", ".join(f"{u}–{v}" for u, v in overlay.radio)
         for i in overlay.members:
+            # A broker without a next hop is a leader, and follows nobody.
             if i.hop is not None:
                 # Rounds are stored relative to the current one, so `newest` is at most 0.
                 yield f"{i.me} follows {i.leader}; periods since its newest round: {-i.newest}"

@@ -44,6 +44,7 @@ def explain_violation(trace: Trace, messages: list[TrackedMessage]) -> Explanati
         return Explanation("A handler raises an exception.", trace.violation.conjunct)
     evidence = Evidence(defaultdict(lambda: "?", trace.violation.values), trace, messages)
     if trace.loop_start is not None:
+        # The trace ends in a cycle that repeats forever; that is explained whatever the property.
         return explain_cycle(evidence, trace.loop_start)
     explanation = EXPLAINERS[trace.property](evidence)
     if config.scenario.overlay is None:
@@ -56,6 +57,7 @@ def violation_subject(trace: Trace) -> str:
     """Return the event that the violation concerns, or the subscriber if it concerns routes."""
     values = dict(trace.violation.values) if trace.violation else {}
     if trace.loop_start is not None:
+        # The trace ends in a cycle: use the event, if any, of the first message consumed in it.
         cycle = (step.message for step in trace.steps[trace.loop_start :])
         return next((str(getattr(m, "event", "")) for m in cycle if m is not None), "")
     # A violation of publisher order concerns the event that was received last.
@@ -69,6 +71,7 @@ def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
 
     A lasso is an execution whose steps after the first `loop` repeat forever.
     """
+    # `ended_at` is the step that ended the transit, so these are delivered inside the cycle.
     cycle = [m for m in evidence.messages if m.fate == DELIVERED and (m.ended_at or 0) > loop]
     receivers = " and ".join(sorted({m.receiver for m in cycle}))
     event = violation_subject(evidence.trace)
@@ -82,6 +85,7 @@ def explain_cycle(evidence: Evidence, loop: int) -> Explanation:
 
 
 def explain_undelivered(evidence: Evidence) -> Explanation:
+    """Name the event that a subscriber never receives, and say where it was last seen."""
     event = evidence.values["event"]
     subscriber = evidence.values["subscriber"]
     return Explanation(
@@ -98,6 +102,7 @@ def describe_last_location(evidence: Evidence, event: str) -> str:
             for subscriber, events in value.queues:
                 if event in events:
                     return f"{value.me} still queues it for {subscriber}. The network is quiescent."
+    # No broker queues the event, so look at the messages that carried it.
     carried = [m for m in evidence.messages if getattr(m.content, "event", None) == event]
     if not carried:
         return "No broker has forwarded it."
@@ -123,6 +128,7 @@ def explain_duplicate(evidence: Evidence) -> Explanation:
         and m.fate == DELIVERED
         and getattr(m.content, "event", 0) == event
     ][:2]
+    # Both copies may have been sent in one step, which is then named once.
     sent = list(dict.fromkeys(f"{m.sender} in step {m.sent_at}" for m in copies))
     senders = f"{'Both were' if len(sent) == 1 else 'They were'} sent by {' and '.join(sent)}."
     return Explanation(
@@ -131,6 +137,10 @@ def explain_duplicate(evidence: Evidence) -> Explanation:
 
 
 def explain_unwanted_replay(evidence: Evidence) -> Explanation:
+    """Explain that a subscriber received a missed event although it declined a replay.
+
+    A replay resends the events that a subscriber missed while it was disconnected.
+    """
     event = evidence.values["event"]
     subscriber = evidence.values["subscriber"]
     return Explanation(
@@ -140,6 +150,12 @@ def explain_unwanted_replay(evidence: Evidence) -> Explanation:
 
 
 def explain_matching_difference(evidence: Evidence) -> Explanation:
+    """Explain that two brokers disagree about which subscribers should get an event.
+
+    The first broker is the publisher's; it lists the recipients in the message. "broker" is the one
+    at which the message now arrives. Of the subscribers to which it could forward the event,
+    "named" are those on the list, and "matching" those whose filters in its own table match.
+    """
     values = evidence.values
     return Explanation(
         f"For event {values['event']} the first broker addresses {values['named']};"
@@ -149,6 +165,7 @@ def explain_matching_difference(evidence: Evidence) -> Explanation:
 
 
 def explain_reordering(evidence: Evidence) -> Explanation:
+    """Contrast the order in which one publisher's events were received and published."""
     values = evidence.values
     return Explanation(
         f"Subscriber {values['subscriber']} receives {values['received']};"
@@ -158,6 +175,11 @@ def explain_reordering(evidence: Evidence) -> Explanation:
 
 
 def explain_phantom(evidence: Evidence) -> Explanation:
+    """Explain a received event that nobody published, or that the subscriber never asked for.
+
+    "asked for" lists the subscriber's past and present filters. The violation has this value only
+    if the event was published.
+    """
     values = evidence.values
     # A value that the violation lacks reads "?".
     reason = (
@@ -208,6 +230,7 @@ def explain_broken_route(evidence: Evidence) -> Explanation:
 
 
 def explain_multiple_next_hops(evidence: Evidence) -> Explanation:
+    """Name a broker that routes one subscriber's events in several directions."""
     values = evidence.values
     hops = values["next hops"].replace(", ", " and to ")
     return Explanation(
@@ -217,6 +240,7 @@ def explain_multiple_next_hops(evidence: Evidence) -> Explanation:
 
 
 def explain_stranded_event(evidence: Evidence) -> Explanation:
+    """Name the events that a broker still queues when no message is left to release them."""
     values = evidence.values
     return Explanation(
         f"{values['broker']} still queues {values['queue']} for {values['subscriber']}.",
@@ -225,6 +249,7 @@ def explain_stranded_event(evidence: Evidence) -> Explanation:
 
 
 def explain_wrong_hop_count(evidence: Evidence) -> Explanation:
+    """Contrast a broker's stored hop count to a subscriber with the correct one."""
     values = evidence.values
     # T_i(s).h is the broker's stored hop count. It includes the last link, to the subscriber.
     expected = int(values["distance"]) + 1
@@ -248,6 +273,7 @@ def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
             f"The next hop should be {values['overlay']}. {NO_CORRECTION}",
         )
     if hop != "?":
+        # The correct next hop is the subscriber itself if it is attached to this broker.
         home = values["overlay"] == subscriber
         where = (
             f"{subscriber} is at {broker} itself"
@@ -267,6 +293,7 @@ def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
 
 
 def explain_future_timestamp(evidence: Evidence) -> Explanation:
+    """Explain that a broker stores a sequence number that the subscriber has not yet used."""
     values = evidence.values
     return Explanation(
         f"{values['broker']} has a timestamp that {values['subscriber']} never sent.",
@@ -275,6 +302,7 @@ def explain_future_timestamp(evidence: Evidence) -> Explanation:
 
 
 def explain_direction_conflict(evidence: Evidence) -> Explanation:
+    """Explain that two linked brokers have inconsistent next hops towards a subscriber."""
     return Explanation(
         "The two ends of a link do not agree on where a subscriber is.", format_values(evidence)
     )
@@ -291,6 +319,7 @@ def explain_nontermination(evidence: Evidence) -> Explanation:
 
 
 def explain_hop_cycle(evidence: Evidence) -> Explanation:
+    """Show a cycle of next hops. Each broker's next hop should lead towards its leader."""
     return Explanation(
         "The next hops form a cycle.",
         f"{evidence.values['next hops']}: this path never reaches a leader.",
@@ -310,6 +339,11 @@ def explain_unstable_tree(evidence: Evidence) -> Explanation:
 
 
 def explain_wrong_leader(evidence: Evidence) -> Explanation:
+    """Explain that a broker has chosen the wrong leader.
+
+    "follows" is its leader. "the best is" names the right one: the broker with the highest priority
+    among those that it can reach.
+    """
     values = evidence.values
     return Explanation(
         f"{values['broker']} follows {values['follows']}, but can reach {values['the best is']}.",
@@ -318,6 +352,10 @@ def explain_wrong_leader(evidence: Evidence) -> Explanation:
 
 
 def explain_broken_tree(evidence: Evidence) -> Explanation:
+    """Explain that following next hops from a broker does not reach its leader.
+
+    "path" lists the brokers visited until a next hop is missing, repeats, or has no live link.
+    """
     values = evidence.values
     return Explanation(
         f"The next hops of {values['broker']} do not lead to its leader, {values['its leader']}.",

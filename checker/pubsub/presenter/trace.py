@@ -87,6 +87,7 @@ class PubSubPresenter(Presenter):
         return super().participants(trace) or [broker for broker, _ in overlay.parents]
 
     def transmitted(self, step: TraceStep) -> Any:
+        # These steps receive or lose a heartbeat, which is stored apart from other messages.
         return heartbeat_of(step) if step.action in ("hear", "miss") else step.message
 
     def message_record(self, message: Any) -> Any:
@@ -113,6 +114,7 @@ class PubSubPresenter(Presenter):
         """
         info = PROPERTIES.get(trace.property or "")
         where = RECURRING_STATE.get(info.scope) if info else None
+        # `where` says which state recurs; it depends on the kind (`scope`) of the property.
         return where and f"and {where} can recur forever as periods pass"
 
     def explain(self, trace: Trace) -> str:
@@ -133,6 +135,7 @@ def config_of(trace: Trace) -> ScenarioConfig:
 def executed_lines(step: TraceStep) -> tuple[Lines, ...]:
     """Return the lines of the printed algorithms that a step executed."""
     assert isinstance(step.presenter, PubSubPresenter)
+    # A step that raised an exception cites no lines.
     margin = KNOWN_PROTOCOLS[step.presenter.config.protocol].margin
     return printed_lines(step.step, step.before, margin) if step.error is None else ()
 
@@ -156,6 +159,7 @@ def _change_text(step: TraceStep, change: SlotChange) -> str | None:
     if "→" not in slot:  # not a channel
         # Neighbour changes are omitted, because the overlay's link changes repeat them.
         is_omitted = slot.startswith("fallen ") or description.startswith(("N + ", "N − "))
+        # A "fallen" slot only flags a link failure that a node has yet to detect.
         return None if is_omitted else str(change)
     message = description[2:]  # after "+ " or "− "
     if description.startswith("+ "):
@@ -276,6 +280,8 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
             return
         if step.step.action in ("hear", "miss", "delay"):
             channel = arguments["from"], arguments["to"]
+            # "hear" receives the oldest heartbeat and "miss" loses it. "delay" moves it to `late`,
+            # from where a step with the argument "late" takes it.
             message = late[channel].pop(0) if "late" in arguments else in_flight[channel].pop(0)
             if step.step.action == "delay":
                 late[channel].append(message)
@@ -315,6 +321,7 @@ TIMESTAMP_REPLAY_FIELDS = ("histories", "last_timestamp", "timestamp", "since")
 
 def is_field_used(value: object, name: str, config: ScenarioConfig) -> bool:
     """Return False for a field of an optional feature that the configuration does not use."""
+    # The optional features are subscribers that also publish, and replay by timestamp.
     if isinstance(value, Subscriber) and name == "published":
         return bool(config.scenario.publishing_subscribers())
     return name not in TIMESTAMP_REPLAY_FIELDS or config.readings.replay == SINCE_TIMESTAMP

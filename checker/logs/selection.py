@@ -85,14 +85,19 @@ class StepSelector(Matcher):
     def commutes(self, step: Step) -> bool:
         """Return whether a greedy search takes the step as soon as it matches.
 
-        That holds for a step of a single node. Without unlogged faults, it also holds for noticing
-        a broken link, and for a move that reads neither a channel nor the environment's state
-        (GROUND).
+        That holds for most steps of a single node. Without unlogged faults, it also holds for
+        noticing a broken link, and for a move that reads neither a channel nor the environment's
+        state (GROUND).
         """
+        if self.has_fault_model:
+            return is_single_node_step(step)
+        channel = tuple(value for _, value in step.arguments[:2])
+        if step.action == "deliver" and channel in self.loss_steps:
+            # The head may have been lost, and the line may stand for an equal, later message. The
+            # two differ if the loss is what makes the sender retransmit.
+            return False
         if is_single_node_step(step):
             return True
-        if self.has_fault_model:
-            return False
         slot = self.layout.slot
         links = {slot[name] for name in (GROUND, *self.layout.channels) if name in slot}
         return step.action == "notice" or links.isdisjoint(step.footprint.reads)
@@ -152,12 +157,12 @@ class StepSelector(Matcher):
                 if matches and do_commute:
                     yield matches
         if is_greedy and not self.has_fault_model:
-            # A delivery that does not match may follow a loss. Losing messages on one channel at
-            # a time avoids trying every combination of losses.
+            # The head of a lossy channel is either delivered or lost. Deciding that for one channel
+            # at a time avoids trying every combination of losses.
             for node, line in lines:
                 loss = self.loss_steps.get((line.data["from"], node)) if line.do == "take" else None
                 if loss is not None and (losses := [*self.matching(cursor, [loss])]):
-                    yield losses
+                    yield [*self.logged_matches(cursor, node, line), *losses]
 
     def is_independent(self, cursor: Cursor, node: str, line: LogLine) -> bool:
         """Return whether a local step that matches the line gains nothing by waiting.

@@ -233,3 +233,9 @@ def test_log_is_marked_with_the_oldest_format_that_has_its_lines(event, version,
     text = (tmp_path / "a.ndjson").read_text()
     assert text == add_marker("".join(lines))
     assert json.loads(text.splitlines()[0])["x-format"] == f"roamcheck-log/{version}"
+
+
+def test_delivery_may_stand_for_the_retransmission_of_a_lost_frame():
+    """In this recorded run, b3 sends frame 3 twice, and s1 receives only the second copy."""
+    result = validate(Path(__file__).with_name("lost_frame"))
+    assert (result.verdict, result.explanation.lines) == (Conformance.RUN, 30)

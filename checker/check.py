@@ -121,6 +121,7 @@ class Check:
             return result
         self.builder.verify()  # `result` may turn out to be the final one
         if self.earlier is None:
+            # If the next search takes long, tell the user once that an exception is already known.
             self.progress = with_growth_note(self.progress, lambda: PAST_FAILURE)
         self.earlier = result
         raise ExcludeFailure(error)
@@ -136,7 +137,8 @@ class Check:
         if self.options.first or not self.is_local:
             return None
         last = result.failure.trace.steps[-1]
-        if last.error is None or last.action == "start":  # then there is no initial state
+        # If a `start` handler raised, there is no initial state from which to search again.
+        if last.error is None or last.action == "start":
             return None
         return last.error if self.builder.can_exclude(last.error) else None
 
@@ -229,6 +231,7 @@ def make_result(
     for name, verdict in (builder.all_verdicts(verdicts) | dict(verdicts)).items():
         if isinstance(verdict, Holds) and unmatched.get(name):
             verdict = Holds(unmatched[name])
+        # These two verdicts mean that the bounds excluded everything, so name the bounds.
         if model is not None and verdict in (NO_FAIR_EXECUTION, NO_INITIAL_STATE):
             assert isinstance(verdict, Unknown)
             verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
@@ -241,6 +244,7 @@ def make_result(
                 verdict = Unknown(f"the engine's counterexample does not replay: {mismatch}")
                 disagreements.append(f"{name}: {verdict.why}")
             else:
+                # A path to a reachability goal is a witness, not a violation.
                 verdict = Reachable(path) if trace.is_witness else verdict
         properties[name] = PropertyResult(
             verdict,

@@ -93,6 +93,7 @@ class SamplingOptions:
     def validate(self) -> None:
         """Raise UsageError for an invalid value, or an option that the strategy does not have."""
         require_choice("strategy", self.strategy, STRATEGIES)
+        # The last argument is the minimum. `or 0` makes None fail, as these two are required.
         require_integer("examples", self.examples or 0, 1)
         require_integer("steps", self.max_steps or 0, 1)
         require_integer("compare", self.compare, 0)

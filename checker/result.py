@@ -263,6 +263,7 @@ class Result:
             return ExitCode.DISAGREES
         if any(prop.failed for prop in required):
             return ExitCode.VIOLATED
+        # Without a required property, the only question is whether a handler raises.
         if any(prop.undecided for prop in required or [self[NO_EXCEPTION]]):
             return ExitCode.UNDECIDED
         return ExitCode.HOLDS
@@ -307,7 +308,11 @@ class Result:
         return self
 
     def names_to_assert(self, *names: PropertyName) -> list[str]:
-        """Return the properties that must hold for an assertion about `names` to pass."""
+        """Return the properties that must hold for an assertion about `names` to pass.
+
+        No names means all required properties that apply. If that leaves none, the selected ones
+        are used, or else `no_exception`. Raises UsageError if nothing could be checked.
+        """
         if (why := self.system.why_not_applicable()) is not None:
             raise UsageError(f"{self.system.name}: nothing was checked: {why}")
         chosen = [*map(property_name, names)] or [

@@ -102,6 +102,7 @@ class StepGroup(NamedTuple):
         `values` are those of `footprint.reads`. An exception that is raised here is the first
         step's. The result does not depend on `size`, so pass its length to `require_steps`.
         """
+        # An action with several outcomes computes all of them at once.
         if self.action is not None:
             return self.action.effects(
                 footprint, footprint.message if head is None else head, values
@@ -135,6 +136,7 @@ def step_groups(model: Model) -> list[StepGroup]:
         step = model.steps[first]
         action = step.act.action if isinstance(step.act, Branch) else None
         if action is not None and is_whole(action, model.steps[first : first + action.limit]):
+            # A step whose footprint depends on the state is memoized under a separate key.
             is_narrowed = (step.action, step.arguments) in model.hints.dynamic_footprints
             key = action.narrowed_key if is_narrowed else action.key
             groups.append(StepGroup(first, action.limit, step, action, key))

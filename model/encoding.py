@@ -72,6 +72,7 @@ def to_data(value: Any) -> JSON:
     if value is None or isinstance(value, bool | str):
         return value
     if isinstance(value, int):
+        # INFINITE is the integer that stands for an infinite hop count. Hops may be added to it.
         if value < INFINITE:
             return value
         return "∞" if value == INFINITE else f"∞+{value - INFINITE}"
@@ -178,6 +179,7 @@ def message_from_data(data: object) -> Message:
         if required <= keys <= allowed:
             return typing.cast(Message, _build_record(cls, (), fields))
     # No type fits. Report the error for the last one that allows the most of the given keys.
+    # A candidate is (class, required keys, allowed keys).
     closest = max(reversed(candidates), key=lambda candidate: len(keys & candidate[2]))[0]
     return typing.cast(Message, _parse_record(closest, (), fields))  # names the bad key
 

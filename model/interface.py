@@ -354,6 +354,7 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
     if step.guards and (pruned := failed_guard(step, state)):
         return pruned
     after = list(state)
+    # The step spends from a budget, and is disabled if too little remains.
     if step.cost is not None:
         slot, spend = step.cost
         remaining = spend(state[slot])
@@ -406,6 +407,7 @@ def evaluate_step(
     disabled = step.act(context)
     if disabled is not None:
         return disabled
+    # A write to an undeclared slot adds a key to the context, which changes its length.
     if len(context) != len(footprint.reads) or not all(
         slot in footprint.appends for slot in context.sent
     ):
@@ -443,6 +445,7 @@ def state_after(model: Model, initial: int, steps: Iterable[int]) -> State:
 if not TYPE_CHECKING:  # a visible __getattr__ would hide misspelt imports from type checkers
 
     def __getattr__(name: str) -> type:
+        """Resolve the deprecated names of this module, with a warning."""
         if renamed := {"Kind": StepKind, "Scope": PropertyKind}.get(name):
             warn(f"{name} is deprecated; use {renamed.__name__}", DeprecationWarning, stacklevel=2)
             return renamed

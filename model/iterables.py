@@ -36,6 +36,7 @@ def materialize(value: Any, where: str, depth: int = 1) -> Any:
     if items is not value and len(items) > MAX_ITEMS:
         raise ModelError(f"{where} yields more than {MAX_ITEMS:,} items; pass a finite iterable")
     copies = [materialize(item, where, depth - 1) for item in items]
+    # A list or tuple in which nothing was replaced keeps its identity and type.
     if items is value and all(a is b for a, b in zip(copies, items, strict=True)):
         return value
     return copies

@@ -88,6 +88,7 @@ class Partition(Move):
     one_way: bool = False
 
     def __post_init__(self) -> None:
+        # Store each group, `a` and `b`, as a sorted tuple of names. The class is frozen.
         for side in "ab":
             group = materialize(getattr(self, side), "Partition")
             is_name = isinstance(group, str) or not isinstance(group, Iterable)
@@ -127,6 +128,7 @@ class Change:
     failed_opens: Sequence[tuple[str, str]] = ()  # the dialler, which gets `open_failed`; its peer
 
     def __post_init__(self) -> None:
+        # Turn lists and generators into tuples, two levels deep, so that they are immutable.
         for name in CHANGE_LISTS:
             if (value := getattr(self, name)) != ():
                 items = materialize(value, f"Change({name}=...)", depth=2)

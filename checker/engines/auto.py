@@ -48,6 +48,7 @@ def explore(
     """
     began, phase = monotonic(), PythonPhase(model, (max_states, max_depth, first), reduce)
     if (max_memory is None and checkpoint is None and not debug) or needs_python(model):
+        # If a network's search takes long, log once what makes its state space grow.
         if not model.declares_quiescence:
             observe = with_growth_note(observe, phase.diagnose)
         if (final := phase.run(Handover(always_compiles=workers > 1), observe)) is not None:
@@ -69,6 +70,7 @@ def explore(
             max_memory=max_memory,
             checkpoint=checkpoint,
             debug=debug,
+            # Smaller models are not reduced. 0 skips that test for one known to be large enough.
             reduction_threshold=COMPILE_THRESHOLD if discovered < COMPILE_THRESHOLD else 0,
         )
     except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
@@ -116,6 +118,7 @@ class PythonPhase:
         if trial.reduced is not None:
             return trial.result(search, result)
         if result.failed is not None:
+            # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
             return result
         handover.finish(search)
@@ -126,6 +129,7 @@ class PythonPhase:
         # A reduction must not depend on whether the kernels happen to be cached.
         self.reduce &= search.on_milestone is not handover
         self.search, self.partial = None, result
+        # The compiled engine starts from the initial states, so free the memory.
         search.ids.clear()
         search.states.clear()
         learned[key] = result, self.growth, self.reduce

@@ -37,14 +37,20 @@ PROBE_STATES = 2_000  # explored on the driver before Spark starts
 def engine_resources(
     builder: ModelBuilder, name: str, options: EngineOptions
 ) -> Iterator[dict[str, Any]]:
-    """Yield the keywords of `explore` that outlive a rebuild of the model: the Spark cluster."""
+    """Yield extra keyword arguments for the engine `name`: an open cluster for Spark, else none.
+
+    A search restarts whenever `builder` has to recompile the model. The cluster stays open across
+    those restarts.
+    """
     if name != "spark":
         yield {}
         return
     from .distributed.engine import open_cluster
 
     where = spark_options(options)
-    # A stored checkpoint supplies its own branch limits.
+    # A model allows each step a limited number of outcomes, and is recompiled if a step has more.
+    # A short search in this process raises those limits in `builder` before Spark starts, since a
+    # restart costs more there. A stored checkpoint already records the limits to use.
     if checkpoint_file(options) is None:
         builder.with_model(partial(probe_branching, options))
     with open_cluster(where) as cluster:
@@ -78,7 +84,8 @@ def explore(
     **resources: Any,
 ) -> Exploration:
     """Explore `model`, the latest one of `builder`, with the engine `name`."""
-    # An exception ends every search. If one is asked for, the last witness must not end it sooner.
+    # With `first`, a search that has only reachability goals ends once all are reached. If the user
+    # also selected `no_exception`, it must go on looking for a handler that raises.
     awaits_exception = NO_EXCEPTION in builder.system.selected and all(
         prop.kind is PropertyKind.REACHABILITY for prop in model.properties
     )
@@ -93,7 +100,9 @@ def explore(
     if (symmetric := builder.symmetric_model(model)) is not None:
         from .symmetry.reduction import as_reduced
 
+        # `symmetric` is the model prepared for symmetry reduction. `as_reduced` labels the result.
         return as_reduced(engine(symmetric, reduce=False), symmetric)  # no partial-order reduction
+    # A scenario (a model that declares its idle slots) is also tested for vacuous properties.
     return (
         vacuity.explore_with_vacuity(engine, model) if model.declares_quiescence else engine(model)
     )
@@ -199,7 +208,11 @@ def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
 
 
 def prepare_checkpoint(builder: ModelBuilder, name: str, options: EngineOptions) -> None:
-    """Have the builder make the same steps as the search that wrote the checkpoint."""
+    """Have the builder make the same steps as the search that wrote the checkpoint.
+
+    The steps depend on the stored branch limits, which bound each step's number of outcomes. `name`
+    is the engine's. Raises UsageError if the model has no source files to hash.
+    """
     system = builder.system
     # Without `resume`, Spark uses the folder only to share files, so edits do not matter.
     is_only_shared_folder = name == "spark" and not options.resume

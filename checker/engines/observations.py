@@ -38,7 +38,11 @@ class Observations:
         return result
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
-        """Add the observations of another process."""
+        """Add the observations of another process: facts for warnings, which its search noted.
+
+        Each is (kind, subject, detail): an "event" that occurred, a "timer" of a node that was
+        deferred for a peer, a "bound" and the place that exceeded it, or a "warning" and its text.
+        """
         for kind, subject, detail in observations:
             assert self.builder is not None
             assert self.compiler is not None

@@ -126,6 +126,7 @@ class ReferenceSearch:
             try:
                 self.run(observe)
             except StopSearch:
+                # A cycle among the expanded states of a network is already a counterexample.
                 if not self.declares_quiescence and self.is_at_limit():
                     self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)
@@ -144,6 +145,7 @@ class ReferenceSearch:
             if initial not in self.ids and self.admits(initial):
                 self.add(initial, origin=-1 - i, arrival=0)
         next_report = self.began
+        # `levels` holds the first state of each depth. An empty last level ends the search.
         while self.levels[-1] < len(self.states):
             if self.max_depth is not None and len(self.levels) > self.max_depth:
                 raise StopSearch
@@ -194,7 +196,10 @@ class ReferenceSearch:
         return state
 
     def expand(self, i: int) -> None:
-        """Fire every enabled step in state i, and record the edges."""
+        """Fire every enabled step in state i, and record the edges.
+
+        An edge has the target PRUNED if a guard or the state constraint rejects its successor.
+        """
         steps, targets = [], []
         is_active = False  # whether a node's step leaves the state
         for step, state in self.successors(i):
@@ -206,6 +211,7 @@ class ReferenceSearch:
                     target = len(self.states)
                     self.add(state, i, step)
             is_active = is_active or (target != i and self.is_node_step[step])
+            # A step that counts only if it changes the state gets no self-loop.
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
                 targets.append(target)
@@ -317,15 +323,19 @@ class ReferenceSearch:
     def count_cycles(self) -> list[int]:
         """Count the protocol's cycles for `Counts`; return their states where no move remains.
 
-        An SCC of protocol steps *starves* a slot that is busy throughout and served by none of
-        them. It is *unfair* if it starves one and the environment's budget of moves is spent. It is
-        *waiting* if it starves none, and moves remain but none is enabled.
+        A slot (a state variable, such as a channel) is *busy* while it holds pending work, and the
+        step that processes that work *serves* it. A *move* is a step of the environment.
+        A strongly connected component (SCC) of the nodes' steps *starves* a slot that is busy in
+        all its states and served by none of its steps. It adds to `unfair_cycles` if it starves one
+        and no move remains, and to `waiting_cycles` if it starves none and the remaining moves are
+        all disabled.
         """
         edges = self.graph.edges
         steps = self.model.steps
         is_protocol = self.is_node_step
         spent = [self.is_budget_spent(i) for i in range(len(self.states))]
 
+        # An edge is (step, target j). A negative j means that the target was pruned.
         def successors(i: int) -> list[int]:
             return [
                 j for step, j in edges(i) if is_protocol[step] and j >= 0 and spent[j] == spent[i]
@@ -336,8 +346,9 @@ class ReferenceSearch:
             inner_steps = {step for i in scc for step, j in edges(i) if j in scc}
             served = {steps[step].serves for step in inner_steps if is_protocol[step]}
             always_busy = frozenset.intersection(*map(self.busy, scc))
+            # Fairness does not require that the `unfair_slots` are ever served.
             starved = always_busy - served - self.model.unfair_slots
-            if spent[min(scc)]:
+            if spent[min(scc)]:  # all states of an SCC agree on this
                 on_final_cycles += scc
                 self.unfair_cycles += bool(starved)
             elif not starved:

@@ -120,6 +120,7 @@ def builds_network(value: object) -> bool:
     """
     queue = [function_of(value)]
     for function in queue:  # the queue grows during the loop
+        # Skip what is not a function, and roamcheck's own functions.
         if function is None or (function.__module__ or "").partition(".")[0] == "roamcheck":
             continue
         names = function.__code__.co_names

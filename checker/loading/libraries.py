@@ -35,5 +35,6 @@ def package_hash(name: str) -> str:
         return ""
     folders = map(Path, spec.submodule_search_locations or ())
     files = [file for folder in folders for file in sorted(folder.rglob("*.py"))]
+    # A single-file module has no folders, so its own file (`origin`) is hashed.
     sources = (file.read_bytes() for file in files or [Path(spec.origin or "")] if file.is_file())
     return sha256(b"\0".join(sources)).hexdigest()[:16]

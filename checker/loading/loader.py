@@ -102,11 +102,13 @@ def load(
         return target
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     if is_python(target):
+        # Every remaining option is for scenarios. An assumption is reported by its own name.
         if rejected := [*(options.pop("assumptions", None) or ()), *options]:
             raise UsageError(
                 f"--{rejected[0]} applies only to TOML scenarios; configure a network with"
                 " Network(...) or --set"
             )
+        # ALL (unlimited losses) is infinity, the only non-integer allowed.
         if losses != ALL:
             require_integer("losses", losses, 0)
         return load_network(target, params or {}).assuming(**overrides)
@@ -235,6 +237,7 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
         name = find_factory(module, file, requested, params)
         with project.imports():
             network = build_network(name, vars(module)[name], params)
+    # Building the network may have imported files that no import statement names.
     project.add_dynamic_sources()
     return NetworkSystem(network, name, texts, project, file=str(target))
 
@@ -334,6 +337,7 @@ def with_needed_exclusions(
     """
 
     def replayed_text(variant: NetworkSystem) -> str | None:
+        """Return the trace as replayed in `variant`, or None if it does not replay there."""
         try:
             return str(replay_recording(variant, recording))
         except ReplayMismatch:

@@ -103,6 +103,7 @@ class NetworkBuilder(ModelBuilder):
                 raise ModelError(format_error(error)) from error
             finally:
                 self.discard_model()
+                # Free the cached results of handler calls.
                 self.reactions = {}
 
     def learn(self, reason: RebuildModel) -> None:

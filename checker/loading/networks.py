@@ -105,6 +105,7 @@ class NetworkSystem(BuildableNetwork):
         return None if self.project is None else self.project.sources
 
     def source_files(self) -> list[str]:
+        """Return the paths of the user's files that the model imports; none without a file."""
         if self.project is None:
             return []
         files = [*self.project.find_sources().values(), *self.project.imported_files().values()]
@@ -143,6 +144,7 @@ class NetworkSystem(BuildableNetwork):
         )
 
     def without_capacity(self) -> Self:
+        """Return the system with unbounded channels."""
         if self.network.capacity == ALL:
             return self
         validate_keywords(self.network)
@@ -233,6 +235,7 @@ class NetworkDeployment(Deployment):
             raise UsageError("at_once links cannot run over sockets; remove them, or use `check`")
 
         def configure(layout: NodeLayout) -> dict[str, NodeConfig]:
+            """Give all nodes but the monitors one configuration, with the initial states."""
             assert isinstance(layout, NetworkCompiler)
             states = [
                 dict(zip(layout.names, state, strict=True)) for state in layout.initial_states()

@@ -88,6 +88,7 @@ class Project:
         `self.hidden` are set aside. On exit, the user's newly imported modules move from
         `sys.modules` to `self.modules`.
         """
+        # In a nested block, the modules are already in place.
         if self.is_active:
             yield
             return
@@ -151,6 +152,7 @@ class Project:
         self.sources = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
         name = self.module_name
         with self.imports():
+            # A package or its member needs the normal import, for its relative imports to work.
             if "." in name or self.path.stem == "__init__":
                 return importlib.import_module(name)
             if name in sys.modules and not is_outdated(sys.modules[name], self.path):

@@ -68,6 +68,7 @@ class Watchdog:
         self.is_running = False
 
     def start(self) -> None:
+        """Start the sampling thread if a block is being watched and the thread is not running."""
         with self.lock:
             if self.watches and not self.is_running:
                 threading.Thread(target=self.run, name="roamcheck-watchdog", daemon=True).start()
@@ -101,6 +102,7 @@ if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
 def watch_user_code() -> Iterator[None]:
     """Raise ModelError if one call of user code within the block exceeds the timeout."""
     watch = WatchedBlock(threading.get_ident(), configured_timeout())
+    # A timeout of 0 turns the watchdog off.
     if not watch.timeout:
         yield
         return
@@ -119,6 +121,7 @@ def watch_user_code() -> Iterator[None]:
 
 
 def configured_timeout() -> float:
+    """Return the seconds that one call of user code may take; 0 means no limit."""
     text = os.environ.get(TIMEOUT_VARIABLE)
     with suppress(ValueError):
         if (seconds := float(text or DEFAULT_TIMEOUT)) >= 0:

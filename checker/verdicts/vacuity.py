@@ -62,6 +62,7 @@ def explore_with_vacuity(
     exploration = explore(with_premises(model), **options)
     # A complete search of a model with a built-in bound returns HoldsWithin.
     holding = (Holds, HoldsWithin) if exploration.complete else (Holds,)
+    # The auxiliary properties that did not hold, so their condition may have been met.
     met = {
         name
         for name in (MOVES_COMPLETED.name, *(premise.name for premise in premises.values()))
@@ -77,6 +78,7 @@ def explore_with_vacuity(
     }
 
     def verdict(prop: Property) -> Verdict:
+        """Return the verdict, qualified if the property holds only for lack of a test."""
         reported = exploration.verdicts[prop.name]
         if not isinstance(reported, holding):
             return reported

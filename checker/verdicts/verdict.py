@@ -174,6 +174,7 @@ def decide_verdicts(
             return (Reachable if prop.kind is PropertyKind.REACHABILITY else Violated)(
                 counterexamples[prop.name]
             )
+        # A network's property must not simply hold when there was nothing to check it on.
         if complete and not model.declares_quiescence:
             if not counts.states:
                 return NO_INITIAL_STATE

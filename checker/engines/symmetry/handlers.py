@@ -51,6 +51,8 @@ class SymmetricCompiler(NetworkCompiler):
     def react(
         self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
+        # Raise ModelError if the handler treats symmetric names differently. That check ignores the
+        # timers' clocks, which `with_clocks()` removes.
         call = Call(node_name, state.with_clocks(), event, arguments, connection)
         self.handler_check.verify(call)
         return super().react(node_name, state, event, *arguments, connection=connection)
@@ -168,6 +170,11 @@ class QueryCheck(Equivariance):
         return swap(argument)
 
     def evaluate(self, argument: NodeState) -> Any:
+        """Return the timers or actions of the node state `argument`, or the error of the query.
+
+        An error in the user's code is returned, not raised, so that `compare` can check that the
+        renamed state fails in the same way.
+        """
         try:
             return self.query(argument)
         except HandlerError as error:

@@ -26,6 +26,7 @@ def shortened(text: str) -> str:
 
 
 def require_small_orbit(size: int) -> None:
+    """Raise ModelError if `size`, the number of renamings of one value, is too large."""
     if size > MAX_ORBIT:
         raise ModelError(
             f"symmetric: one value has more than {MAX_ORBIT:,} renamings, too many to verify;"

@@ -119,6 +119,7 @@ def simulate(
         keep_runs=keep_runs,
         progress=progress,
     )
+    # A loss rate was given for a model that cannot lose messages, so the counts would mislead.
     if result.unused_option is not None:
         raise UsageError(result.unused_option)
     return result
@@ -215,6 +216,7 @@ def reject_keywords(function: str, names: Sequence[str]) -> None:
     if not names:
         return
     name = names[0]
+    # Parameters and assumptions are keywords of `load`, so point the caller there.
     if name in loader.LOAD_OPTIONS:
         hint = f"write {function}(load(target, {name}=...))"
     else:

@@ -81,7 +81,8 @@ def print_message(text: str) -> None:
 def main() -> None:
     """Run the command line. Any error becomes one line on standard error and an exit code."""
     install_signal_handlers()
-    if sys.argv[1:2] == ["check"]:  # before its imports
+    # Make garbage collection rare for `check`, before its modules are imported.
+    if sys.argv[1:2] == ["check"]:
         collect_rarely()
     stdout = GuardedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
@@ -94,7 +95,7 @@ def main() -> None:
             with commands.make_context("roamcheck", sys.argv[1:]) as context:
                 commands.invoke(context)
         finally:
-            stdout.finish()
+            stdout.finish()  # raises OutputError if output was lost
     except click.exceptions.Exit as done:
         sys.exit(done.exit_code)
     except click.exceptions.NoArgsIsHelpError as error:
@@ -139,6 +140,7 @@ class LazyGroup(click.Group):
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
         """Reject empty arguments: an empty folder name would mean the working directory."""
         for previous, argument in pairwise(["", *args]):
+            # An empty value is either a whole argument, or the end of one such as `--out=`.
             if not argument or re.fullmatch(r"--[\w-]+=", argument):
                 if argument:
                     where = argument
@@ -153,6 +155,7 @@ class LazyGroup(click.Group):
         return [*COMMANDS]
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
+        """Import and return the command `name`, or return None if there is no such command."""
         if name not in COMMANDS:
             return None
         module, attribute, _ = COMMANDS[name]
@@ -165,6 +168,7 @@ class LazyGroup(click.Group):
         width = max(map(len, COMMANDS))
         for heading, section in SECTIONS.items():
             with formatter.section(heading):
+                # An entry is (module, attribute, summary). Padding aligns all the sections.
                 formatter.write_dl(
                     [(name.ljust(width), entry[2]) for name, entry in section.items()]
                 )

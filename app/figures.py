@@ -62,7 +62,7 @@ def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> 
         raise EngineSetupError(
             f"matplotlib is not installed: {install_hint('spark')}, or leave out --figures"
         ) from None
-    matplotlib.use("agg")
+    matplotlib.use("agg")  # a backend that needs no display
     # A fixed salt, and no date or version in the metadata, make the files reproducible.
     matplotlib.rcParams.update(
         {"svg.hashsalt": "roamcheck", "font.size": 8, "svg.fonttype": "none"}
@@ -108,6 +108,7 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
         [violated[row, c] / applicable[row, c] if applicable[row, c] else nan for c in columns]
         for row in rows
     ]
+    # In inches: a margin plus a fixed size per cell, with room for at least four cells each way.
     figure = Figure(figsize=(2 + 0.42 * max(len(columns), 4), 1.2 + 0.28 * max(len(rows), 4)))
     axes = figure.add_subplot()
     if not columns:
@@ -128,7 +129,7 @@ def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
                     ha="center",
                     va="center",
                     fontsize=5,
-                    color="white" if fraction > 0.6 else "black",
+                    color="white" if fraction > 0.6 else "black",  # legible on a dark cell
                 )
     figure.colorbar(image, ax=axes, label="fraction of explored jobs that violate the property")
     return figure
@@ -144,6 +145,8 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
     axes = figure.add_subplot()
     positions = range(len(shown))
     centres = [row["rate"] for row in shown]
+    # The distances from each rate to the two ends of its interval. Matplotlib rejects negative
+    # ones.
     errors = [
         [max(0.0, row["rate"] - row["low"]) for row in shown],
         [max(0.0, row["high"] - row["rate"]) for row in shown],

@@ -115,6 +115,7 @@ class Harness(Generic[N]):
         if connection and handler not in CONNECTION_EVENTS:
             raise UsageError(f"{handler} has no connection; only {', '.join(CONNECTION_EVENTS)} do")
         subject = self._subject
+        # The handler's nondeterministic choices consume these values, and must use them all.
         remaining = deque(choices)
         call = HandlerCall(self.name, handler, (*map(subject.pack, arguments),), connection)
         sends: Sequence[Any] | None = ()
@@ -124,6 +125,7 @@ class Harness(Generic[N]):
             raise UsageError(f"{type(self.node).__name__} has no method `{handler}`")
         if remaining:
             raise UsageError(f"{call} did not use the choices {[*remaining]}")
+        # None means that the handler deferred the event. A missing optional handler sends nothing.
         return LATER if sends is None else [*map(unpack_send, sends)]
 
 
@@ -163,8 +165,8 @@ class FrozenSubject:
     """An immutable node under test. Its handlers return its next state and its sends."""
 
     def __init__(self, name: str, node: Any) -> None:
-        validate_network(Network({name: node}))
-        self.node = self.initial = node
+        validate_network(Network({name: node}))  # raises if the node is not well formed
+        self.node = self.initial = node  # the current state, and the one after a restart
 
     def pack(self, message: Any) -> Any:
         return message
@@ -180,15 +182,17 @@ class FrozenSubject:
 
     def react(self, call: HandlerCall, chooser: Chooser) -> Sequence[Any] | None:
         """Run a handler and return the chosen alternative's sends, or None if it defers."""
+        # Without a `restart` handler, the node returns to its initial state.
         if call.event == "restart" and method_of(self.node, "restart") is None:
             self.node = self.initial
             return ()
         try:
             outcomes = handler_outcomes(call, self.node)
         except HandlerError as failure:
-            raise failure.error from None
+            raise failure.error from None  # the test expects the handler's own exception
         if not outcomes:
             return None
+        # Each outcome is a (next state, sends) pair, and `chooser` returns the index of one.
         self.node, sends = outcomes[chooser(range(len(outcomes)))]
         return sends
 

@@ -249,6 +249,7 @@ def add_options(*groups: tuple[Callable[..., Any], ...]) -> Callable[..., Any]:
     """Return a decorator that adds the given groups of click options, in order."""
 
     def add(command: Callable[..., Any]) -> Callable[..., Any]:
+        # Click lists options in the reverse of the order in which decorators are applied.
         for option in reversed([option for group in groups for option in group]):
             command = option(command)
         return command
@@ -269,6 +270,7 @@ class ByteSize(click.ParamType[int]):
     def convert(
         self, value: object, param: click.Parameter | None, ctx: click.Context | None
     ) -> int:
+        """Return the number of bytes. Units are powers of 1024, with or without "B" or "iB"."""
         match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([KMGT])(?:i?B)?", str(value), re.IGNORECASE)
         if match is None:
             self.fail(f"expected a size such as 4G or 800M, got {value!r}", param, ctx)
@@ -283,7 +285,7 @@ class Seconds(click.ParamType[Span]):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Span:
         """Return the (low, high) bounds in seconds. A single duration is both bounds."""
-        if isinstance(value, tuple):
+        if isinstance(value, tuple):  # click may pass a value that is already converted
             return value
         match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-(\d+(?:\.\d+)?))?(ms|s)", value)
         if match is None or float(match[2] or match[1]) < float(match[1]):
@@ -425,5 +427,6 @@ def to_config(scenario: Scenario, options: ConfigOptions) -> ScenarioConfig:
     """Return the configuration for the features that apply only to scenarios."""
     from roamcheck.checker.pubsub.config import make_config
 
+    # A scenario's configuration has no parameters, and an injected bug is applied separately.
     keywords = {k: v for k, v in load_options(options).items() if k not in ("params", "mutant")}
     return make_config(scenario, properties=options["properties"], **keywords)

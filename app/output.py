@@ -33,7 +33,7 @@ class GuardedStream:
             stream.reconfigure(errors="backslashreplace")
         self.stream = stream
         self.is_optional = is_optional
-        self.error: OutputError | None = None
+        self.error: OutputError | None = None  # set once a write has failed
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.stream, name)
@@ -43,7 +43,7 @@ class GuardedStream:
             return self.stream.write(text)
         except OSError as error:
             self._silence(error)
-            return len(text)
+            return len(text)  # the stream is optional, so the text counts as written
 
     def flush(self) -> None:
         try:

@@ -61,10 +61,11 @@ class JsonLines:
 
     def __init__(self, target: str | None) -> None:
         """Raise FileError now, before any work is done, if the file is not writable."""
-        self.target = target
-        self.lines: list[str] = []
+        self.target = target  # a file, "-" for standard output, or None without `--json`
+        self.lines: list[str] = []  # encoded records that are not yet in the file
         if target not in (None, "-"):
             require_writable_file(Path(str(target)))
+            # The results go to the file, so a closed standard output must not end the command.
             if isinstance(sys.stdout, GuardedStream):
                 sys.stdout.is_optional = True
             click.get_current_context().call_on_close(self.close)
@@ -103,6 +104,7 @@ def status(label: str = "") -> Iterator[Callable[[str], None]]:
         yield lambda _: None
         return
     start_time = monotonic()
+    # Sets the text of the line. None until the line is first shown.
     update: Callable[[str], None] | None = None
     with ExitStack() as stack:
 
@@ -152,6 +154,7 @@ def progress(label: str) -> Iterator[Callable[[Progress], None]]:
             ]
             if snapshot.frontier > 0:  # an engine may report none between two levels
                 parts.append(f"frontier {snapshot.frontier:,}")
+            # `expected` estimates the final number of states. Extrapolate at the rate so far.
             if snapshot.expected and snapshot.expected > states:
                 remaining = (snapshot.expected / states - 1) * seconds
                 parts.append(f"estimated {snapshot.expected:,} states ({remaining:,.0f} s left)")
@@ -192,6 +195,7 @@ def print_enumeration_summary(
     if totals.unfired:
         prose(f"{totals.unfired:,} of them have a move that never fires")
     required = {name: PROPERTIES[name].required for name in totals.violated}
+    # Each row is (property, violating scenarios). Required ones first, then the most frequent.
     rows = sorted(totals.violated.items(), key=lambda item: (not required[item[0]], -item[1]))
     if not rows:
         return
@@ -270,6 +274,8 @@ def print_search_stats(stats: Stats) -> None:
         f"rate {rate:,.0f} states/s; transitions by action: "
         + ", ".join(f"{action} {n:,}" for action, n in stats.transitions_by_action.items())
     )
+    # A slot is one part of the state, such as a node or a channel. An evaluation runs a step
+    # instead of looking up its cached result.
     if stats.growth is not None:
         prose(
             "distinct values by slot: "

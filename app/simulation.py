@@ -100,6 +100,7 @@ class SimulationResult:
     @property
     def unused_option(self) -> str | None:
         """Why the loss rate had no effect, if so."""
+        # "lose" and "miss" are the actions by which a model drops a message.
         if self.timing.loss and not any(
             step.action in ("lose", "miss") for step in self.model.steps
         ):
@@ -127,9 +128,12 @@ class SimulationResult:
         with self.system.imports():
             for name, seen in self.properties.items():
                 path = seen.path
+                # No run violated this property or reached this goal.
                 if path is None:
                     continue
-                if path.loop is None:  # a lasso is kept as it was found
+                # A trace that ends in a cycle is kept as it was found. The built-in property that
+                # no handler raises has no index in the model, so `EXCEPTION` stands for it.
+                if path.loop is None:
                     path = shrink(graph, indices.get(name, EXCEPTION), path)
                 traces[name] = self.trace_of(path, name)
         return traces
@@ -183,6 +187,7 @@ class SimulationResult:
         ]
 
     def footer(self) -> list[str]:
+        """Return the lines below the table: the totals, and what "undecided" means if it occurs."""
         limit = f"at most {self.timing.most:g} s after the last move"
         lines = [f"{self.runs:,} runs of {limit}, {self.steps:,} steps"]
         if any(seen.undecided for seen in self.properties.values()):
@@ -234,6 +239,7 @@ def simulate_system(
             p.name: Occurrences(is_goal=p.kind is PropertyKind.REACHABILITY)
             for p in model.properties
         }
+        # Fix the range of message latencies, which must lie within any that the model declares.
         delays = timing.within(latency_range(layout))
         result = SimulationResult(
             builder.system, model, seed=seed, timing=delays, properties=properties
@@ -245,6 +251,7 @@ def simulate_system(
         def agenda(node: StateNode) -> Agenda:
             return table.agenda(graph.state(node), graph.enabled(node))
 
+        # The indices of the initial states that satisfy the model's `within` constraint.
         starts = [
             i for i, s in enumerate(model.initial_states) if graph.is_within(graph.node_of(s))
         ]
@@ -265,6 +272,7 @@ def simulate_system(
 
     # Compiles the model and calls the function, again if the model has to be rebuilt.
     result = builder.with_layout(simulate_model)
+    # There is no exhaustive search, so pass neither its model nor its result.
     result.warnings = tuple(builder.warnings(None, None))
     return result
 
@@ -299,6 +307,7 @@ def add_run(
             monitor.findings[NO_EXCEPTION] = Finding(len(steps), Violation(summarize(target)))
             break
         monitor.observe(target)
+        # `final_cycle` returns the enabled fair steps if they all lead back to this state.
         if target is node and final_cycle(graph, node) == tuple(graph.enabled(node)):
             break  # nothing can change any more
         node = target

@@ -66,12 +66,15 @@ def make_plan(
     for name in worlds:
         require_choice("world", name, tuple(WORLDS))
     targets = [os.fspath(t) if isinstance(t, os.PathLike) else t for t in as_axis("target", target)]
+    # A loaded model or a Python one is swept over its own parameters. For scenarios, `params`
+    # instead selects protocols and network assumptions.
     if any(isinstance(item, System) or loader.takes_params(item) for item in targets):
         if len(targets) > 1:
             raise UsageError("a Python or loaded model must be the only target of a sweep")
         return plan_network(
             targets[0], expand_values(params), limits=limits, worlds=worlds, properties=properties
         )
+    # A world of None stands for each scenario's own setting.
     axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **scenario_axes(params))
     sources = (source for item in targets for source in scenario_sources(item))
     # Recorded with the results.
@@ -85,6 +88,7 @@ def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
     for name, values in params.items():
         require_choice("a parameter of a scenario", name, (*SCENARIO_AXES, "radio"))
         axis = tuple(as_axis(name, values))
+        # Its values, such as "silent:2", include a count, so they are parsed and not looked up.
         if name == "radio":
             axes["radios"] = tuple(parse_radio(str(value)) for value in axis)
             continue
@@ -96,6 +100,7 @@ def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
 
 
 def scenario_sources(target: object) -> Iterable[Source]:
+    """Return the scenarios that a `Scenario`, a path or a bundled name stands for."""
     if isinstance(target, Scenario):
         return [Source(target.name, target)]
     if not isinstance(target, str):
@@ -133,4 +138,4 @@ def sweep_to_frame(
             return cache.merge()
         finally:
             with suppress(FileError):  # the session may have failed
-                cache.release()
+                cache.release()  # drops the cached parts, but not the merged result

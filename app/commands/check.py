@@ -182,7 +182,7 @@ def check(
     validate_options(targets, options)
     engine_options = to_engine_options(options)
     if options["enumerating"]:
-        check_all(options, json_to, traces)
+        check_all(options, json_to, traces)  # exits
     reporter = Reporter(json_to, traces, tell)
     code = reporter.for_each(
         targets, given, partial(check_target, reporter, options, engine_options)
@@ -195,6 +195,7 @@ def check(
 def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
     """Refuse incompatible options, and warn about those without effect."""
     for target in targets:
+        # These two flags apply only to TOML scenarios, so a Python model is refused.
         for flag in given_options(("enumerating", "cost")):
             loader.require_scenario(target, flag)
     if options["enumerating"]:
@@ -206,6 +207,7 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
             SINGLE_MODEL_OPTIONS, "needs a single MODEL and cannot be combined with --enumerate"
         )
         warn_unused(("tell", "opens"), "with --enumerate")
+        # This protocol only maintains the tree of brokers, so the bounds on clients are unused.
         if options["protocol"] == OVERLAY:
             warn_unused(CLIENT_SIZES, f"with --protocol {OVERLAY}, which has only brokers")
         if options["engine"] != "tabled":
@@ -221,7 +223,7 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         )
     if options["mutant"] is not None:
         reject_options(["cost"], "cannot be combined with --mutant; remove one of them")
-        warn_unused(["traces"], "with --mutant")
+        warn_unused(["traces"], "with --mutant")  # a run with an injected bug saves no traces
     if options["checkpoint"] is not None and len(targets) > 1:
         raise click.UsageError("--checkpoint needs a single MODEL; check them one at a time")
     if options["engine"] == "spark":
@@ -270,6 +272,7 @@ def check_target(
     in the real world, and at once in the ideal one. `params` are the NAME=VALUE arguments of
     `--set`.
     """
+    # `--cost` counts messages. A scenario that does not allow that is refused before the search.
     cost_config = countable_config(target, options) if options["cost"] else None
     results: list[Result] = []
     for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
@@ -336,6 +339,7 @@ def print_counts(result: Result) -> None:
     report.print_search_stats(result.stats)
     unexercised = coverage(result)
     for kind, guards in (unexercised["guards"] or {}).items():
+        # Turn a key of the JSON output into words.
         label = kind.replace("_asked", " evaluated").replace("_", " ")
         report.paragraphs([f"guards {label}: {'; '.join(guards) or 'none'}"])
     report.paragraphs(

@@ -71,6 +71,7 @@ def explore(
             )
             system, recording = loader.load_recording(subject, model)
             trace = loader.replay_loaded(system, recording)
+            # Show every property, and allow as many branches per step as the trace's model had.
             system = system.with_all_properties().with_branch_limits(trace.system.branch_limits)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
@@ -80,6 +81,7 @@ def explore(
         with report.progress(system.name) as progress:
             options = EngineOptions(max_states=limit, reduce=False)
             result = check_system(system, options=options, progress=progress, choose_merging=False)
+    # Keep the model's own modules importable while the page is served.
     click.get_current_context().with_resource(system.imports())
     try:
         server, address = serve(result, port, trace, digests)

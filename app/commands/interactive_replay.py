@@ -45,6 +45,7 @@ class Session:
 
     @property
     def prompt(self) -> str:
+        """The position in the trace, with the simulated time if the latest step has one."""
         time = self.trace.steps[self.position - 1].time if self.position else None
         clock = "" if time is None else f", t = {format_seconds(time)}"
         return f"[{self.position}/{self.trace.length}{clock}] "
@@ -96,6 +97,7 @@ class Session:
         rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
         moved = partial(position_in, model, self.trace)
         self.position = moved(self.position)
+        # None (no cycle) and 0 (a cycle from the initial state) need no translation.
         loop_start = self.trace.loop_start and moved(self.trace.loop_start)
         self.trace = replace(self.trace, model=model, steps=rebuilt.steps, loop_start=loop_start)
 
@@ -106,6 +108,7 @@ class Session:
         self.position = number
         if number == 0:
             return "initial state"
+        # Cut the trace first, so that a run of clock ticks is described only up to `number`.
         step = replace(self.trace, steps=self.trace.steps[:number]).merged_steps[-1]
         return "\n".join(self.trace.system.presenter.step_lines(step))
 
@@ -119,7 +122,7 @@ class Session:
         return f"end of the trace: {trace.outcome}: {trace.displayed_violation}{cycle}"
 
     def show(self, name: str) -> str:
-        """Return the state, or the slot `name`, in full."""
+        """Return the whole state as text, or only the node or channel ("slot") `name`."""
         names = [spec.name for spec in self.trace.model.layout.slots]
         if name and name not in names:
             return f"unknown node or channel {name!r}; choose from {', '.join(names)}"
@@ -132,7 +135,7 @@ class Session:
         return "\n".join(lines)
 
     def why(self, name: str) -> str:
-        """Return the guard that disables the step `name`."""
+        """Return a message that says whether the step `name` can fire, and if not, why."""
         for step in self.trace.model.steps:
             if is_named(step, name):
                 guard = why_disabled(self.trace.model, step, self.state)
@@ -152,8 +155,9 @@ class Session:
                 path = Execution((*kept, model.steps.index(step)), self.trace.initial_index)
                 self.trace = build_trace(self.builder.system, model, path, engine=self.trace.engine)
                 return self.go(self.trace.length)
-        return self.why(name)
+        return self.why(name)  # no enabled step has that name
 
 
 def is_named(step: Step, name: str) -> bool:
+    """Return whether `name` is the step's label, written with its spaces or without any."""
     return name in (str(step), str(step).replace(" ", ""))

@@ -79,6 +79,7 @@ def replay_command(
                 )
             trace = loader.replay_loaded(system, recording)
     except ReplayMismatch as error:
+        # The file did load, so its steps can still be shown as they were recorded.
         print_recording(system, recording, executed=error.executed, form=form, lines=lines)
         report.warn(f"error: {printable(path)}: does not replay: {error}")
         sys.exit(ExitCode.DISAGREES)
@@ -148,6 +149,7 @@ def print_recording(
         mark = "  <- cannot be executed as recorded" if step.number == executed + 1 else ""
         text.append(f"{step.number:4}  {step}{message}{mark}")
     lines.close()
+    # A liveness counterexample ends in a cycle. `loop` is the number of steps before it.
     if header.loop is not None:
         text.append(f"recorded cycle: steps {header.loop + 1}–{header.length}")
     if header.violation is not None:
@@ -159,7 +161,10 @@ def print_recording(
 
 
 def print_trace(trace: Trace, step: int | None, form: str, path: Path) -> None:
-    """Print the trace in the format `form`; as text, only the step `step` if one is given."""
+    """Print the trace in the format `form`; as text, only the step `step` if one is given.
+
+    `form` is the value of `--to`, and `path` is the file from which the trace was read.
+    """
     if form in PAGE_FORMATS:
         from roamcheck.app.pages import export as page_export
 

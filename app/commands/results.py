@@ -46,6 +46,7 @@ class Reporter:
         self.saved: list[SavedTrace] = []
         if self.lines.quiet and tell != "none":
             warn_unused(["tell"], "with --json -")
+        # With `--json -`, traces are saved only if `--traces` asks for them.
         if traces is None and self.lines.quiet:
             return
         try:
@@ -123,6 +124,7 @@ class Reporter:
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
         """Point out old counterexamples of properties that now hold. They are never deleted."""
         stem = result.system.trace_files.stem
+        # Traces are not saved in this case, so there is no file to look for.
         if self.folder is None or stem is None:
             return
         for name, prop in result.properties.items():
@@ -155,6 +157,8 @@ class Reporter:
         traces = result.traces
         # The model that `replay` must be given; None if the trace files are self-contained.
         model = result.system.trace_files.required_target
+        # Traces of exceptions (`failures`) sort first, so "shortest" prints all of those, or else
+        # one trace. None means no limit.
         count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
@@ -174,6 +178,8 @@ def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
 def trace_priority(result: Result, name: str) -> tuple[int, ...]:
     """Return a sort key: an exception first, then required violations, each shortest first."""
     prop = result[name]
+    # False sorts first. `failure` is a handler's exception. A property that is `ok` and has a trace
+    # is a goal that was reached.
     return prop.failure is None, prop.ok, not prop.required, result.traces[name].length
 
 
@@ -187,6 +193,7 @@ def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> 
     if folder is None or stem is None:
         return {}
     return {
+        # An anonymous property is called "<lambda>"; its file name omits the brackets.
         name: folder.save(t, f"{stem}.{infix}{name}".replace("<lambda>", "lambda"))
         for name, t in result.traces.items()
     }

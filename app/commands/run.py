@@ -112,11 +112,13 @@ def run(
     try:
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
+        # Keep the model's own modules importable until the command ends.
         click.get_current_context().with_resource(system.imports())
         timing = parse_timing(system, spread, parse_assignments(faults, "--fault"), most)
         try:
             configs = with_stubs(system.deployment.node_configs(mutant), stubs)
         except ModelError as error:
+            # An exception in a `start` handler is a violation. Any other error is bad input.
             if not isinstance(error.__cause__, HandlerError):
                 raise
             sys.exit(report_failed_start(name, system, error, lines))
@@ -134,6 +136,7 @@ def run(
         else:
             reject_options(["secret_file"], "needs --peers: local nodes get a fresh secret")
             secret = new_secret()
+            # `start` spawns a process per node. With --tasks, `execute_runs` starts the nodes.
             addresses = {} if tasks else start(configs, secret)
         with TemporaryDirectory() as scratch:
             folder = Path(logs or scratch)
@@ -174,7 +177,7 @@ def run(
             report.paragraphs([*{validation.stubs_note for _, validation in runs} - {""}])
     codes = {validation.exit_code for _, validation in runs}
     codes |= {ExitCode.UNDECIDED for record, _ in runs if not record.is_quiescent}
-    if len(runs) < times:
+    if len(runs) < times:  # only Ctrl-C leaves runs out
         sys.exit(ExitCode.INTERRUPTED)
     sys.exit(worst(codes))
 
@@ -256,15 +259,17 @@ def execute_runs(
     `configs` describes each node. `secret` authenticates the connections to the nodes.
     """
 
+    # A coroutine, because `start_tasks` needs a running event loop.
     async def tasks() -> dict[str, Address]:
         return start_tasks(configs, secret)
 
     with asyncio.Runner() as runner, report.counting("runs", times) as count:
         addresses = addresses or runner.run(tasks())
+        # The driver plays the model's moves and faults on the nodes, and collects their logs.
         driver = Driver(next(iter(configs.values())), addresses, timing)
         runner.run(driver.cluster.connect(secret))
         for number in range(times):
-            record = runner.run(driver.run(f"{seed} {number}"))
+            record = runner.run(driver.run(f"{seed} {number}"))  # the argument is the run's seed
             folder = root / f"{number:04}"
             # Validate against a model that allows as many losses as this run had.
             lossy_system = system.deployment.allowing_losses(record.lost)
@@ -274,10 +279,14 @@ def execute_runs(
 
 
 def write_logs(folder: Path, system: System, record: RunRecord) -> None:
-    """Replace the logs and the manifest in `folder`, unless a newer release wrote them."""
+    """Replace the logs and the manifest in `folder`, unless a newer release wrote them.
+
+    `record` has the log of each node in one run of `system`. The manifest is the file that tells
+    `validate` which model the logs belong to.
+    """
     old_logs = [*folder.glob("*.ndjson")]
     for old in old_logs:
-        reject_newer_log(old)
+        reject_newer_log(old)  # raises before anything is deleted
     for old in (*old_logs, *(folder / name for name in loader.LOG_MANIFESTS)):
         old.unlink(missing_ok=True)
     manifest_name, manifest = system.deployment.log_manifest()
@@ -301,6 +310,7 @@ def outcome(
     unknown = "?" if validation.verdict is Conformance.NONE else "–"
     possible = [f"possibly {prop}" for prop in (*validation.ambiguous, *validation.undecided)]
     violated = ", ".join([*validation.violations, *possible]) or unknown
+    # The time limit ended the run if the nodes were still active and no handler had raised.
     is_cut_off = not record.is_quiescent and validation.exception is None
     # `alternative` is another assumption about the network, under which the logs would match.
     if validation.verdict is Conformance.NONE:
@@ -333,7 +343,7 @@ def print_summary(
     report.paragraphs([*system.heading(), *system.symmetry_notes()])
     steps = sum(record.steps for record, _ in runs)
     seconds = sum(record.seconds for record, _ in runs)
-    nodes = len(runs[0][0].logs) if runs else 0
+    nodes = len(runs[0][0].logs) if runs else 0  # a run's record has one log per node
     report.say(
         f"{nodes} nodes over TCP on this machine, {len(runs):,} runs, {steps:,} steps,"
         f" {seconds:.1f} s"
@@ -389,7 +399,11 @@ def print_violations(
 
 
 def outcome_notes(runs: Runs) -> Iterator[str]:
-    """Explain the outcomes that the table abbreviates."""
+    """Explain the outcomes that the table abbreviates.
+
+    Each of `runs` is the record of one run on sockets, and the result of validating its logs. A
+    quiescent run is one that ended because the nodes had nothing left to do.
+    """
     if any(result.ambiguous or result.undecided for _, result in runs):
         yield "possibly: an execution that fits the logs violates the property, but others may not"
     if any(not record.is_quiescent and result.exception is None for record, result in runs):
@@ -397,6 +411,7 @@ def outcome_notes(runs: Runs) -> Iterator[str]:
             "cut off: the nodes were still active at the time limit (--for), so liveness was not"
             " checked"
         )
+    # `alternative` names another assumption about the network, under which the logs would match.
     if any("latency" in (result.alternative or "") for _, result in runs):
         yield (
             "a message or timer was later than the model allows; a busy machine or --fault delay"
@@ -411,12 +426,16 @@ def format_verdict(verdict: Verdict) -> str:
 
 
 def to_json(name: str, runs: Runs, verdicts: Mapping[str, Verdict]) -> dict[str, Any]:
-    """Return the object that `--json` prints."""
+    """Return the object that `--json` prints.
+
+    Each of `runs` is the record of one run on sockets, and the result of validating its logs.
+    `verdicts` are the model checker's for the model `name`.
+    """
     return {
         "name": name,
         "runs": [
             {
-                "silent": record.is_quiescent,
+                "silent": record.is_quiescent,  # the nodes had nothing left to do
                 "steps": record.steps,
                 "seconds": round(record.seconds, 3),
                 "moves": record.moves,

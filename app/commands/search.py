@@ -133,6 +133,7 @@ def search(
     """
     validate_options(targets, options)
     has_examples = bool(given_options(["examples"]))
+    # `reach_all` exits, so nothing is sampled in this case.
     if options["reach"] is not None:
         from .papers.reach import reach_all
 
@@ -165,6 +166,7 @@ def search(
 
 def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
     """Refuse options that do not go together, and warn about those without effect."""
+    # Exactly one of MODEL and `--generate`, which makes up its own scenarios, must be given.
     if bool(targets) == (options["generate"] is not None):
         raise click.UsageError(
             "--generate takes no MODEL" if targets else "Missing argument 'MODEL…'"
@@ -172,7 +174,7 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
     if targets:
         warn_unused(generate.BOUNDS, "without --generate")
     else:
-        reject_options(["given"], "applies only to Python models")
+        reject_options(["given"], "applies only to Python models")  # "given" is --set
         warn_unused(("database", "no_targets"), "with --generate")
     if (options["guide"] is None) != (options["reach"] is None):
         raise click.UsageError("--guide z3 and --reach CONDITION must be used together")
@@ -182,13 +184,16 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
         reject_options(SAMPLING_ONLY, "cannot be used with --guide z3")
         warn_unused(["properties"], "with --guide z3")
     if options["mutant"] is not None:
-        warn_unused(["traces"], "with --mutant")
+        warn_unused(["traces"], "with --mutant")  # a run with an injected bug saves no traces
 
 
 def search_target(
     reporter: Reporter, options: SearchOptions, target: loader.Target, params: Sequence[str]
 ) -> ExitCode:
-    """Sample one target, report the result, and return its exit code."""
+    """Sample one target, report the result, and return its exit code.
+
+    `params` are the NAME=VALUE arguments of `--set`.
+    """
     system = load_target(target, options, params)
     with report.redirect_model_output(), report.status() as show:
         result = api.search(
@@ -203,6 +208,7 @@ def search_target(
             compare=options["compare"],
             progress=lambda progress: show(progress_text(system.name, progress)),
         )
+    # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
     if result.model is not None and not system.builder().measures():
         warn_unused(["no_targets"], "on a model without measures")
     paths = reporter.record(result)
@@ -226,6 +232,8 @@ def progress_text(name: str, progress: SamplingProgress) -> str:
 
 def print_discoveries(result: Result) -> None:
     """Print in which run each trace was found, and how far it was shrunk."""
+    # A discovery has the number of the run that found a trace (`example`), the trace's length
+    # before shrinking, and the shortest length if a breadth-first search determined it.
     hits = [(p.discovery, name) for name, p in result.properties.items() if p.discovery]
     rows = [
         (

@@ -96,12 +96,14 @@ def serve(
     Exit code: 0 interrupted, 2 bad input.
     """
     lines = report.JsonLines(json_to)
+    # This protocol name selects a standalone broker for applications, instead of a model's node.
     if name == REPAIRED:
         serve_broker(node, peers, secret_file, lines)
         return
     try:
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
+        # Keep the model's own modules importable until the command ends.
         click.get_current_context().with_resource(system.imports())
         configs = with_stubs(system.deployment.node_configs(mutant), stubs)
         addresses = read_addresses(peers, configs)
@@ -114,7 +116,9 @@ def serve(
             require_writable_folder(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
         listener = open_listener(addresses[node])
-        journal = None if path is None else RequiredLog(server, path)  # the port is its lock
+        # Open the log only after the port: a second process for this node fails before it can write
+        # to the same file.
+        journal = None if path is None else RequiredLog(server, path)
         server.log_to(journal)
         lines.add({"node": node, "at": list(addresses[node])})
         lines.close()
@@ -171,7 +175,7 @@ async def serve_forever(
     """Accept connections and dial the node's peers."""
     if node.secret is None:
         report.warn(NO_SECRET)
-    node.on_go()
+    node.on_go()  # unpause the node, so that it handles messages and timers
     await asyncio.gather(listen(node, listener), manage_links(node, addresses))
 
 
@@ -213,6 +217,7 @@ class RequiredLog:
 def open_listener(address: Address) -> socket.socket:
     """Return a listening socket. Raises FileError."""
     try:
+        # An address is (host, port), and only an IPv6 host contains a colon.
         family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
         return socket.create_server(address, family=family)
     except OSError as error:
@@ -237,6 +242,7 @@ def serve_until_signal(
 def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
     """Let a signal stop the task between two steps. A second one interrupts a stuck handler."""
     numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+    # The handlers to restore. A signal that is ignored, as under nohup, stays ignored.
     previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}
 
     def restore() -> None:
@@ -244,7 +250,7 @@ def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
             signal.signal(number, handler)
 
     def cancel(*_: object) -> None:
-        restore()
+        restore()  # so that a second signal has its usual effect
         task.get_loop().call_soon_threadsafe(task.cancel)
 
     for number in previous:

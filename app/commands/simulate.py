@@ -159,6 +159,7 @@ def simulate(
     """
     lines = report.JsonLines(json_to)
     try:
+        # C2 to C32 are not models: they run in the radio simulator, and this branch exits.
         if name in CONFIGURATIONS:
             reject_options(
                 context.params.keys() - RADIO_OPTIONS, "does not apply to the papers' radio world"
@@ -195,6 +196,7 @@ def simulate(
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system = load_target(name, {**options, "mutant": mutant}, given)
         runs = runs or DEFAULT_RUNS
+        # Without a stem for file names, traces cannot be saved. That is the case with a mutant.
         if system.trace_files.stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):

@@ -148,10 +148,12 @@ def sweep(
     if options["master"] == NONE:
         warn_unused(["conf"], "with --master none")
     if not options["seeds"]:
+        # There are no random searches, but `--generate` still uses `--seed`.
         seed = () if options["generate"] else ("seed",)
         warn_unused((*seed, "strategy", "examples", "steps"), "with --seeds 0")
     parse_location(out)  # a malformed URI is refused before Spark starts
     conf = parse_assignments(options["conf"], "--conf")
+    # A grid is the sweep of a Python model over its parameters, as opposed to one of scenarios.
     is_grid = any(map(loader.takes_params, scenarios))
     with ExitStack() as stack:
         try:
@@ -161,7 +163,7 @@ def sweep(
                 else scenario_plan(scenarios, options)
             )
             store = open_store(out, stack.enter_context(sweep_session(options["master"], conf)))
-            plan.prepare(store, resume)
+            plan.prepare(store, resume)  # claims the folder, or verifies that it can be resumed
             early_code = execute_sweep(plan, store)
         except RoamcheckError as error:
             sys.exit(refuse_target(scenarios[0], error, lines) if is_grid else refuse(error))
@@ -185,6 +187,7 @@ def require_pyarrow() -> None:
 
 
 def to_limits(options: SweepOptions) -> JobLimits:
+    """Return the state limit of an exploration, and the settings of the searches that follow it."""
     from roamcheck.checker.sweeps.rows import JobLimits
 
     seeds = range(options["seed"], options["seed"] + options["seeds"])
@@ -209,6 +212,7 @@ def grid_plan(targets: tuple[str, ...], parameters: tuple[str, ...], options: Sw
         raise click.UsageError(
             f"a Python model must be the only target of a sweep, got {len(targets)} targets"
         )
+    # The options of `--enumerate`. `--yes` cannot change a verdict, so it only gets a warning.
     enumeration = EnumerationOptions.__annotations__.keys() - {"yes"}
     reject_options([*SCENARIO_AXES, "generate", *enumeration], "applies only to TOML scenarios")
     warn_unused(["yes"], "on a sweep of a Python model")
@@ -243,6 +247,8 @@ def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
 
     def sources() -> Iterator[Source]:
         yield from collect_sources(scenarios, options)
+        # `run_enumeration` calls `enumerate_all`, which fills `enumerated`. It returns an exit code
+        # only after a failure or an interrupt.
         if options["enumerating"] and (code := run_enumeration(enumerate_all, options)) is not None:
             sys.exit(code)
         yield from enumerated
@@ -257,10 +263,12 @@ def collect_sources(scenarios: tuple[str, ...], options: SweepOptions) -> Iterat
 
     yield from load_sources(scenarios)
     if options["generate"] is not None:
-        # These options are ranges; the generator takes their upper ends.
+        # These options are ranges; the generator takes their upper ends, but at least two
+        # brokers and one subscriber.
         bounds = GenerationLimits(
             options["generate"], max(2, options["brokers"][-1]), max(1, options["subscribers"][-1])
         )
+        # A protocol of None means that `--protocol` was not given, so the default applies.
         yield from generate_sources(
             bounds, options["seed"], [name or "mft-pubsub" for name in to_axes(options).protocols]
         )
@@ -299,6 +307,7 @@ def manifest_options(scenarios: tuple[str, ...], options: SweepOptions) -> dict[
     values: dict[str, Any] = {**options}
     axes = (*SCENARIO_AXES, "worlds", "properties")
     limits = ("max_states", "seeds", "seed", "strategy", "examples", "steps", "generate")
+    # The size bounds matter only if scenarios are enumerated or generated.
     bounds = (
         {name: str(values[name]) for name in ENUMERATION_BOUNDS}
         if options["enumerating"] or options["generate"] is not None
@@ -364,6 +373,7 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
         ["outcome", "explored", "searched"],
         [[name, f"{counts.explored[name]:,}", f"{counts.searched[name]:,}"] for name in names],
     )
+    # Put the origin before each error, unless the message already starts with it.
     for origin, error in [*counts.rejected, *counts.failed]:
         report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")
     report.say(f"results are in {out}; summarize them with: roamcheck report {out}")

@@ -79,6 +79,7 @@ def sweep_report(
     if not lines.quiet:
         print_report(folder, summary)
     for row in summary["errors"]:
+        # Name a failed job by its parameters or else its origin, without repeating that prefix.
         place = row.get("label") or row["place"]
         report.warn(f"error: {place}: {row['error'].removeprefix(f'{place}: ')}")
     sys.exit(ExitCode.HOLDS)
@@ -89,9 +90,10 @@ def inspect_location(folder: str) -> str:
     from roamcheck.checker.sweeps.report.migration import sweep_manifest
     from roamcheck.checker.sweeps.storage import LocalStore, parse_location
 
+    # A URI on a cluster is not inspected here, and its traces go to a local folder.
     if not isinstance(location := parse_location(folder), Path):
         return REMOTE_TRACES
-    sweep_manifest(LocalStore(location))
+    sweep_manifest(LocalStore(location))  # called only to raise FileError if there is no sweep
     return f"{folder}/traces"
 
 
@@ -117,7 +119,11 @@ def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str
 
 
 def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> dict[str, Any]:
-    """Open the sweep in `folder`, and return the summary that the report prints."""
+    """Open the sweep in `folder`, and return the summary that the report prints.
+
+    `master` is the Spark master URL, or "none" to run without Spark. `properties` configure the
+    Spark session.
+    """
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.report.migration import open_sweep
     from roamcheck.checker.sweeps.report.summary import summarize

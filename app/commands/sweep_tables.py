@@ -58,11 +58,13 @@ def print_section(title: str, columns: Sequence[str], rows: Sequence[Sequence[st
 
 
 def print_omitted(total: int) -> None:
+    """Say how many of a table's `total` rows were cut off, if any."""
     if total > MAX_PRINTED_ROWS:
         report.say(f"and {total - MAX_PRINTED_ROWS:,} more; --json has all")
 
 
 def text_cells(row: Row, columns: Iterable[str]) -> list[str]:
+    """Return the row's values in `columns` as text; None becomes an empty cell."""
     return ["" if row[name] is None else str(row[name]) for name in columns]
 
 
@@ -93,6 +95,7 @@ def print_rates(rates: list[Row], names: Sequence[str]) -> None:
             f"{row['rate']:.0%}",
             f"{row['low']:.0%}–{row['high']:.0%}",
         ]
+        # Highest rate first; among equal rates, the one with the higher lower bound.
         for row in sorted(rates, key=lambda row: (-row["rate"], -row["low"]))
         if row["violated"]
     ]
@@ -139,6 +142,7 @@ def print_combinations(summary: Row, names: list[str], properties: list[str]) ->
     combinations = summary["combinations"]
     if len(combinations) > MAX_PRINTED_ROWS:
         failing = {row["number"] for row in summary["verdicts"] if row["verdict"] in FAILING}
+        # Failing combinations first, and those in which everything holds last.
         combinations = sorted(
             combinations, key=lambda row: (row["number"] not in failing, row["outcome"] == "holds")
         )
@@ -150,6 +154,7 @@ def print_combinations(summary: Row, names: list[str], properties: list[str]) ->
         ]
         for row in combinations
     ]
+    # "asked" holds the inputs of the sweep, and its "network" names the model.
     title = f"verdicts of {summary['asked'].get('network') or 'the network'} (steps of the trace)"
     if any(row["states"] and not row["complete"] for row in combinations):
         title += "; + not all states were explored"
@@ -210,6 +215,7 @@ def print_parameters(summary: Row, properties: list[str]) -> None:
     """
     axes: dict[str, Counter[str]] = {}  # by parameter: the number of combinations per value
     for row in summary["combinations"]:
+        # The network assumptions ("world") count as one more parameter.
         for name, value in {**row["params"], "--world": row["world"]}.items():
             if value is not None and row["outcome"] != "error":
                 axes.setdefault(name, Counter())[value] += 1
@@ -253,6 +259,7 @@ def print_network_causes(summary: Row, names: list[str]) -> None:
     report.say("\nthe shortest trace of each distinct cause:")
     for row in causes[:MAX_PRINTED_ROWS]:
         combination = ", ".join(filter(None, text_cells(row, names))) or "the default parameters"
+        # Print the name only once if the failed part is the whole property.
         report.prose(": ".join(dict.fromkeys([row["property"], row["conjunct"]])))
         report.say(
             f"    in {row['questions']:,} of {summary['explored']:,} combinations;"
@@ -299,6 +306,8 @@ def print_verdicts(verdicts: list[Row]) -> None:
     is_single_protocol = len({row["protocol"] for row in verdicts}) == 1
     across = ("readings", "radio") if is_single_protocol else ("protocol",)
     shared = [name for name in HEADING_PREFIXES if name not in across]
+    # The settings in `across` label a table's columns. Those in `shared` are the same throughout a
+    # table, and their values are the keys here.
     tables: dict[tuple[str, ...], list[Row]] = {}
     for row in verdicts:
         tables.setdefault(tuple(row[name] for name in shared), []).append(row)
@@ -307,6 +316,7 @@ def print_verdicts(verdicts: list[Row]) -> None:
             HEADING_PREFIXES[name] + value for name, value in zip(shared, values, strict=True)
         )
         report.say(f"\n{heading}:\nviolated of explored jobs (shortest); ? undecided")
+        # By (property, column): the rows that one cell sums up.
         cells: dict[tuple[str, tuple[str, ...]], list[Row]] = {}
         for row in rows:
             column = tuple(row[name] for name in across)
@@ -323,7 +333,11 @@ def print_verdicts(verdicts: list[Row]) -> None:
 
 
 def format_verdict_cell(rows: list[Row]) -> str:
-    """Format as "3 of 57 (4), 2?": violated of applicable jobs (shortest trace), undecided."""
+    """Format as "3 of 57 (4), 2?": violated of applicable jobs (shortest trace), undecided.
+
+    Each of `rows` has the counts for one property in one group of jobs. A dash means that the
+    property applies to none of the jobs.
+    """
     applicable = sum(row["jobs"] - row["not_applicable"] for row in rows)
     violated = sum(row["violated"] for row in rows)
     if not applicable:
@@ -335,7 +349,12 @@ def format_verdict_cell(rows: list[Row]) -> str:
 
 
 def print_causes(causes: list[Row]) -> None:
-    """Print the distinct causes of violations, each with its shortest trace."""
+    """Print the distinct causes of violations, each with its shortest trace.
+
+    A cause groups the violations that agree in protocol, property, failed condition and executed
+    pseudocode lines. "questions" counts the configurations that show it. "trace" is the path of its
+    trace file, or None if none was saved.
+    """
     if not causes:
         report.say("\nno violations")
         return
@@ -361,7 +380,7 @@ def print_causes(causes: list[Row]) -> None:
 
 def format_line_ranges(lines: Iterable[str]) -> str:
     """Merge pseudocode line tags into ranges: "TR19 Alg. 6 l.13–16, 18; Alg. 7 l.59–63"."""
-    numbers: dict[tuple[str, str], set[int]] = {}
+    numbers: dict[tuple[str, str], set[int]] = {}  # line numbers by (paper, algorithm)
     for line in lines:
         source, algorithm, ranges = re.fullmatch(r"(\S+) (Alg\. \d+) l\.(.*)", line).groups()  # type: ignore[union-attr]
         for first, last in re.findall(r"(\d+)(?:–(\d+))?", ranges):

@@ -80,6 +80,7 @@ class ModelAssertions:
 
         With the engine "search" it is enough that no violation is found.
         """
+        # A counterexample saved by an earlier test run can fail the test without a search.
         for name in names:
             call_or_fail(self._item, self._replay_saved, name)
         chosen = call_or_fail(self._item, self.result.names_to_assert, *names)
@@ -170,13 +171,15 @@ class ModelAssertions:
         written = self._item.stash.setdefault(WRITTEN, {})
         for path in self._trace_paths(name):
             text = trace.dumps()
+            # `written` maps this test's files to their text. Take the first path that is free, or
+            # that already holds the same trace.
             if path not in written:
                 written[path] = text
                 write_text(path, text)
                 self._item.user_properties.append((TRACE, str(path)))
             if written[path] == text:
                 return path
-        return None
+        return None  # traces are not being saved
 
     def _replay_saved(self, key: PropertyName) -> None:
         """Fail at once if the counterexample of an earlier test run still replays."""
@@ -189,7 +192,8 @@ class ModelAssertions:
         except NewerVersionError:
             raise  # checking would overwrite the file
         except (ReplayMismatch, UsageError):
-            return
+            return  # the file no longer fits the model, so the search decides
+        # A witness shows that a goal is reached, which is no violation.
         if trace.property == name and not trace.is_witness:
             self._item.user_properties.append((TRACE, str(path)))
             fail(
@@ -240,6 +244,7 @@ class LogAssertions:
 
 def why_not_executable(steps: Sequence[str], model: Model) -> str | None:
     """Return why the model has no execution with these steps, or None if it has one."""
+    # Every state in which the steps so far can end. A label may match several steps.
     states = list(model.initial_states)
     for number, label in enumerate(steps, 1):
         choices = [(state, step) for state in states for step in enabled_steps(model, state)]
@@ -259,12 +264,14 @@ def call_or_fail(item: pytest.Item, function: Callable[..., T], *arguments: obje
         return function(*arguments)
     except RoamcheckError as error:
         message = str(error)
+    # Outside the `except` block, so that pytest does not print the original error as well.
     fail(item, message)
 
 
 def fail(item: pytest.Item, message: str) -> NoReturn:
     """Fail the test with `message` and the test's current line, without a traceback."""
     __tracebackhide__ = True
+    # Find the innermost caller in the test's file. There is none for a marker or a scenario file.
     frame: FrameType | None = sys._getframe()
     while frame is not None and Path(frame.f_code.co_filename) != item.path:
         frame = frame.f_back

@@ -56,9 +56,10 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
         return results[key]
     show_log(config)
     result = run_engine(config, system, choice)
+    # The engine caught Ctrl-C, which must end the pytest session too.
     if result.stats.interrupted:
         raise KeyboardInterrupt
-    if result.disagreements:
+    if result.disagreements:  # counterexamples that failed to replay
         raise ReplayMismatch("; ".join(result.disagreements))
     for warning in result.warnings:
         LOG.warning("warning: %s: %s", system.name, warning)
@@ -104,9 +105,11 @@ def warn_unused_flags(config: pytest.Config, engine: str) -> None:
     for flag, engines in ENGINES_BY_FLAG.items():
         value = config.getoption(flag)
         text = f"{flag} has no effect on tests with {engine=}"
+        # None and False mean that the flag was not given. A seed of 0 was given.
         if value is None or value is False or engine in engines or text in warned:
             continue
         warned.add(text)
+        # The last two arguments are the file name and the line number; there is no real location.
         message = WarningMessage(UserWarning(text), UserWarning, "roamcheck", 0)
         config.hook.pytest_warning_recorded.call_historic(
             kwargs={"warning_message": message, "when": "runtest", "nodeid": "", "location": None}
@@ -118,10 +121,11 @@ class TerminalLog(logging.Handler):
 
     def __init__(self, terminal: Any) -> None:
         super().__init__()
-        self.terminal = terminal
-        self.shown = set[str]()
+        self.terminal = terminal  # pytest's terminal reporter
+        self.shown = set[str]()  # the messages printed so far
 
     def emit(self, record: logging.LogRecord) -> None:
+        """Print a new message, with pytest's output capture suspended so that it is visible."""
         if (message := record.getMessage()) not in self.shown:
             self.shown.add(message)
             capture = self.terminal.config.pluginmanager.get_plugin("capturemanager")

@@ -31,6 +31,7 @@ class Checker:
 
     def __init__(self, item: pytest.Item) -> None:
         self._item = item
+        # What the test obtained from this fixture. It fails if it leaves any of these unused.
         self.created: list[ModelAssertions | LogAssertions] = []
 
     def __call__(self, scenario: Target | None = None, **options: Any) -> ModelAssertions:
@@ -95,6 +96,7 @@ class Checker:
 def require_keywords(
     item: pytest.Item, caller: str, keywords: Mapping[str, Any], known: tuple[str, ...]
 ) -> None:
+    """Fail the test `item` if `caller` was given a keyword that is not among `known`."""
     if unknown := [name for name in keywords if name not in known]:
         fail(item, f"{caller} takes no {', '.join(unknown)}; it takes {', '.join(known)}")
 
@@ -102,6 +104,7 @@ def require_keywords(
 def marker_options(item: pytest.Item) -> dict[str, Any]:
     """Return the keywords of the test's markers; the closest marker wins."""
     options: dict[str, Any] = {}
+    # Markers come closest first, so the options collected so far override each later marker.
     for marker in item.iter_markers("roamcheck"):
         if len(marker.args) > 1 or (marker.args and "scenario" in marker.kwargs):
             fail(item, "@pytest.mark.roamcheck takes one model; pass other arguments by keyword")
@@ -135,6 +138,7 @@ def check_marker(item: pytest.Item) -> None:
         limit = violated[name] if isinstance(violated, Mapping) else None
         assertions.violated(name, within=within if limit is None else limit)
     uses_fixture = {"roamcheck", "roamcheck_answer"} & {*getattr(item, "fixturenames", ())}
+    # A test that uses a fixture makes its own assertions, so it gets no default one.
     if not holds and not violated and not uses_fixture:
         assertions.holds(*as_names(options.get("properties")))
 

@@ -109,6 +109,7 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> ScenarioFi
         return None
     with file_path.open(encoding="utf-8", errors="replace") as file:
         head = file.read(SNIFF_LENGTH)
+    # Other TOML files, such as pyproject.toml, lack the scenario format's `format` key.
     if FORMAT.search(head) is None:
         return None
     config = parent.config
@@ -163,6 +164,7 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
         for report in group
         if getattr(report, "when", None) == "call"
     )
+    # Assertions record (name, value) pairs: SAMPLED for a pass by sampling, TRACE for a file.
     user_properties = [pair for report in reports for pair in report.user_properties]
     folder = terminalreporter.config.option.roamcheck_traces
     sampled = sum(name == SAMPLED for name, _ in user_properties)

@@ -24,6 +24,7 @@ from .engines import EngineChoice
 
 class ScenarioFile(pytest.File):
     def collect(self) -> Iterator[pytest.Item]:
+        """Yield the tests of each `expect` entry. Without any, required properties must hold."""
         try:
             scenario = load_scenario(str(self.path))
             for expectation in scenario.expect or (Expectation(),):
@@ -89,6 +90,8 @@ class ScenarioItem(pytest.Item):
             message = failure.msg
         else:
             return
+        # Outside the `except` block, so that pytest does not print the first failure as well. In
+        # the ideal world, both ends of a link detect a disconnect at once.
         fail(
             self,
             f"{message}\nthe expectation is met only in the ideal world; to check that, write"

@@ -36,10 +36,12 @@ def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any
 
     with report.progress(f"{config.scenario.name}, cost") as observe:
         result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)
+    # A string is the reason why the cost could not be determined.
     return {"cost": {"unknown": result} if isinstance(result, str) else cost_to_json(result)}
 
 
 def cost_to_json(result: Cost) -> dict[str, Any]:
+    """Return the message count and the longest causal chains. None stands for unbounded."""
     chains = {name: chain and chain._asdict() for name, chain in result.chains.items()}
     return {"messages": result.messages, "chains": chains}
 
@@ -55,6 +57,7 @@ def print_cost(data: dict[str, Any]) -> None:
     report.table(
         ("first message", "client links", "broker links", "matched or handled"),
         [
+            # A chain has a number for each of the last three columns, or is None if unbounded.
             (name, *(map(str, chain.values()) if chain else ["unbounded"] * 3))
             for name, chain in data["chains"].items()
         ],

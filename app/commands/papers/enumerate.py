@@ -72,7 +72,8 @@ class Range(click.ParamType[range]):
     def convert(
         self, value: object, param: click.Parameter | None, ctx: click.Context | None
     ) -> range:
-        if isinstance(value, range):
+        """Return the range from A to B inclusive; N alone is the range of that one value."""
+        if isinstance(value, range):  # click may pass a value that is already converted
             return value
         match = re.fullmatch(r"(\d{1,2})(?:-(\d{1,2}))?", str(value))
         if match is None or int(match[2] or match[1]) < int(match[1]):
@@ -175,6 +176,7 @@ def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
             raise BoundsError(
                 f"--kinds: unknown kind of move {kind_name!r}; choose from {', '.join(KINDS)}"
             )
+    # Each option in `SIZES` is a range. Every combination of their values is one size of scenario.
     values: dict[str, Any] = {**options}
     if values.get("protocol") == OVERLAY:  # this protocol has no clients
         values |= dict.fromkeys(CLIENT_SIZES, (0,))
@@ -260,7 +262,7 @@ def _format_move(kind: int, x: int, y: int) -> str:
         return f"s{x + 1} to b{y + 1}"
     if name == "publisher-move":
         return f"p{x + 1} to b{y + 1}"
-    if y == NONE:
+    if y == NONE:  # a move that involves only one broker
         return f"{name} b{x + 1}"
     return (
         f"{name} b{x + 1}–b{y + 1}" if name.startswith("link") else f"{name} b{x + 1} to b{y + 1}"
@@ -277,6 +279,7 @@ def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> Exi
         require_z3("--enumerate")
     except EngineSetupError as error:
         return refuse(error)
+    # The solver module needs Z3, so it is imported only after that check.
     from concurrent.futures.process import BrokenProcessPool
 
     from roamcheck.checker.pubsub.solver import Undecided
@@ -284,6 +287,7 @@ def run_enumeration(task: Callable[[], int], options: EnumerationOptions) -> Exi
     try:
         with defer_interrupts():
             count = task()
+        # Bounds that allow no scenario are bad input.
         return None if count else refuse(BoundsError(explain_empty_result(options)))
     except RoamcheckError as error:
         return refuse(error)
@@ -304,6 +308,8 @@ def explain_empty_result(options: EnumerationOptions) -> str:
 
     bounds = to_bounds(options)
     for text in options["where"]:
+        # Try each constraint alone. Only whether the estimate is zero matters, so one probe will
+        # do.
         if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
             return f"no scenario within these bounds satisfies --where {text!r}; widen them"
     return (

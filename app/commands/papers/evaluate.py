@@ -170,6 +170,7 @@ def run_evaluation(
     from roamcheck.checker.sweeps.pipeline import run_jobs
 
     inputs = {"--set": evaluation.params, "--reading": evaluation.reading}
+    # Record the inputs in the folder, or verify that the stored runs had the same ones.
     store.prepare("evaluation", inputs, len(jobs), resume)
     try:
         with report.status() as set_status:
@@ -190,6 +191,7 @@ def group_by_cell(records: Sequence[Mapping[str, Any]]) -> dict[Cell, list[Mappi
     """Group the records by configuration, speed and protocol."""
     groups: dict[Cell, list[Mapping[str, Any]]] = {}
     for record in records:
+        # "set" holds the settings of the run, as text.
         point = record["set"]
         cell = point["configuration"], point["speed"], point["protocol"]
         groups.setdefault(cell, []).append(record)
@@ -233,6 +235,7 @@ def save_figures(folder: Path, records: Sequence[Mapping[str, Any]]) -> list[Pat
     builders = {
         name: partial(plot_metric, records, key, label, logarithmic)
         for name, key, label, logarithmic in FIGURES
+        # Skip a figure if some run lacks its metric.
         if all(key in record for record in records)
     }
     return write_figures(folder, builders if records else {})
@@ -309,7 +312,7 @@ def plot_quartiles(
 
 def quartiles(values: Sequence[float]) -> tuple[float, float, float]:
     """Return the lower quartile, the median and the upper quartile."""
-    if len(values) < 2:
+    if len(values) < 2:  # `quantiles` needs two values
         return values[0], values[0], values[0]
     low, mid, high = quantiles(values, n=4, method="inclusive")
     return low, mid, high

@@ -61,6 +61,7 @@ class Evaluation:
 
     def jobs(self, points: Sequence[Point]) -> Iterator[Job]:
         """Yield a job for each distinct point. Raises UsageError for an invalid one."""
+        # The key identifies a run by all its inputs, so equal points become one job.
         by_key = {signature(point, self.params, self.reading): point for point in points}
         for number, (key, point) in enumerate(by_key.items()):
             self.config_at(point)  # refuses an invalid point before any job runs
@@ -93,8 +94,10 @@ def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
     A failed run has the keys "set" and "error". The files also keep the runs of earlier commands.
     """
     stored = store.rows(["job", "number", "result", "error"])
+    # By job key, in the order in which the jobs were planned. A failed row has no "result".
     rows = {row["job"]: row for row in sorted(stored, key=lambda row: (row["number"], row["job"]))}
     records = {key: json.loads(row["result"]) for key, row in rows.items() if row["result"]}
+    # The derived files, grid.jsonl and runs.parquet, exist only in a local folder.
     if records and isinstance(store, LocalStore):
         store.export_lines(records.values())
         table = pa.Table.from_pylist(
@@ -110,5 +113,7 @@ def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
 
 def flatten(record: Row) -> Row:
     """Return a record as a row of runs.parquet."""
+    # "set" is the run's grid point, which includes its seed and becomes separate columns. "also"
+    # (the values of --set and --reading) and "world" (the radio parameters) are nested.
     omitted = ("set", "also", "world", "seed")
     return {**record["set"], **{key: record[key] for key in record if key not in omitted}}

@@ -95,7 +95,11 @@ def reading_rows() -> list[dict[str, Any]]:
 
 
 def assumption_rows() -> list[dict[str, Any]]:
-    """Return a row per assumption: its values, its default in each world, and its meaning."""
+    """Return a row per assumption: its values, its default in each world, and its meaning.
+
+    An assumption is a setting for how the network behaves. A world ("real" or "ideal") is a named
+    set of defaults for them.
+    """
     worlds = {
         world: {name: defaults.get(name, "") for name in ASSUMPTIONS}
         for world, defaults in WORLDS.items()
@@ -112,6 +116,7 @@ def assumption_rows() -> list[dict[str, Any]]:
 
 
 def scenario_rows() -> list[dict[str, Any]]:
+    """Return a row per bundled scenario, with its name, size and title."""
 
     def size(scenario: Scenario) -> dict[str, Any]:
         return {

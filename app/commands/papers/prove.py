@@ -128,6 +128,7 @@ def prove_all(
     proofs = []
     interrupted = False
     with report.status() as observe:
+        # The second argument is the deadline, which all proofs share.
         engine = prover.Prover(options["mutant"], started + options["timeout"], observe)
         try:
             with defer_interrupts():
@@ -154,6 +155,7 @@ def exit_code(proofs: Sequence[Proof]) -> ExitCode:
     verdicts = {proof.verdict for proof in proofs}
     if "violated" in verdicts:
         return ExitCode.VIOLATED
+    # A proof that relies on an unproved invariant does not decide its property either.
     undecided = verdicts & {"not-inductive", "unknown"} or any(
         proof.unproved_assumptions for proof in proofs
     )

@@ -123,6 +123,7 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
     if protocol not in PROTOCOLS:
         choices = ", ".join([*PROTOCOLS, "aodv"])
         raise UsageError(f"no protocol is called {protocol!r}; choose from {choices}")
+    # "attach" is the move by which a client connects to a broker.
     if "attach" not in PROTOCOLS[protocol].moves:
         raise UsageError(f"{protocol} does not support the simulation's mobile clients")
     label = label or "printed"
@@ -134,6 +135,7 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
         raise UsageError(f"reading {min(readings.removed)} is deprecated; use --mutant here")
     if readings.replay == SINCE_TIMESTAMP:
         raise UsageError("reading replay=since-timestamp needs static brokers; use a scenario")
+    # Reset the readings that do not apply to this protocol to their printed values.
     readings = readings.with_values(inapplicable_readings(protocol))
     if readings.acknowledged_links == "on":
         raise UsageError("the radio acknowledges frames itself; omit acknowledged-links=on")
@@ -179,6 +181,7 @@ def parse_config(
             aodv_options=aodv_options,
             mutant=mutant,
         )
+    # AODV is the routing protocol used for comparison. Its `readings` below are a placeholder.
     if mutant or reading or readings:
         raise UsageError("aodv has no readings or mutants; use --set, for example --set keeps=0")
     return ExperimentConfig(
@@ -250,6 +253,7 @@ def simulate_radio(
                     notes.append(f"seed {k}: {describe_failure(run, diagnosis)}")
                 lines.add(records[-1])
     except KeyboardInterrupt:
+        # Reported below, after the results of the finished runs.
         pass
     lines.close()
     if records and not lines.quiet:
@@ -282,6 +286,7 @@ def diagnose(
     before and after its publication become a small scenario, in windows of growing size, which is
     model checked. The scenario and its trace are saved in `folder` under the name `stem`.
     """
+    # The simulator names its brokers with the prefix "b".
     brokers = [name for name in run.names if name.startswith("b")]
     for failure in run.delivery_failures()[:MAX_FAILURES]:
         for before, after in MOVE_WINDOWS:
@@ -317,7 +322,10 @@ def describe_failure(run: Experiment, diagnosis: Diagnosis | None) -> str:
 
 
 def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any]]) -> None:
-    """Print a row for each run, their median, and the published values."""
+    """Print a row for each run, their median, and the published values.
+
+    Each of `records` has the seed and the metrics of one run. `speed` is in metres per second.
+    """
     sizes = CONFIGURATIONS[config.configuration]
     report.say(
         f"{config.configuration}: {sizes.brokers} brokers, {sizes.subscribers} subscribers and"
@@ -327,6 +335,7 @@ def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any
     rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in records]
     rows.append((["median"], medians(records)))
     if (published := published_metrics(config.configuration, speed, config.protocol)) is not None:
+        # The papers cover only these two protocols. Others are compared with mft-pubsub's values.
         is_same_protocol = config.protocol in ("mft-pubsub", "aodv")
         rows.append((["published" if is_same_protocol else "(mft-pubsub)"], published))
     print_metrics([""], rows)
@@ -339,6 +348,7 @@ def published_metrics(name: str, speed: str, protocol: str) -> dict[str, float] 
     )
     if metrics is None:
         return None
+    # The share of all events that were delivered is derived from the published count.
     return metrics_json(replace(metrics, overall_rate=metrics.received / EVENTS_PER_RUN))
 
 

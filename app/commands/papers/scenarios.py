@@ -49,7 +49,7 @@ def scenarios_group(
             raise click.UsageError(
                 f"--enumerate cannot be combined with `{context.invoked_subcommand}`"
             )
-        list_all(options, out, json_to)
+        list_all(options, out, json_to)  # exits
     elif context.invoked_subcommand is None:
         raise click.UsageError("expected a subcommand (list, show or validate) or --enumerate")
     warn_unused(context.params, f"before `{context.invoked_subcommand}`")

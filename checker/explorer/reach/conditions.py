@@ -189,7 +189,10 @@ class SameTimestamp:
         return frozenset()
 
     def observed_slots(self, world: World, step: Step) -> tuple[Slot, ...] | None:
-        """Return () for a delivery to a broker, which needs only its message; otherwise None."""
+        """Return the slots that the monitor reads in this step, or None if it ignores the step.
+
+        It watches only deliveries to brokers, and needs nothing but their message.
+        """
         return (
             () if step.action == "deliver" and dict(step.arguments)["to"] in world.broker else None
         )

@@ -77,6 +77,7 @@ def explore(
         if phase.partial is None or phase.is_skipped:
             raise
         result = replace(phase.partial, interrupted=True)
+    result = result.with_paths_of(phase.partial)
     return replace(phase.with_diagnosis(result), seconds=monotonic() - began)
 
 
@@ -103,7 +104,8 @@ class PythonPhase:
         """Return the final result, or None to hand over.
 
         To hand over is to leave the model to the compiled engine; `handover` decides when. The
-        decision is kept in `hints.learned`, so that a rebuilt model skips this phase.
+        decision is kept in `hints.learned`, so that a rebuilt model skips this phase, unless it
+        found a path: that must be found again, because a rebuild renumbers the steps.
         """
         model, key = self.model, (PythonPhase, self.limits, self.reduce, task(self.model))
         learned = {} if model.hints.learned is None else model.hints.learned
@@ -117,6 +119,7 @@ class PythonPhase:
         # The trial of partial-order reduction has taken over from the plain search.
         if trial.reduced is not None:
             return trial.result(search, result)
+        result = result.with_paths_of(trial.abandoned)
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
@@ -132,7 +135,8 @@ class PythonPhase:
         # The compiled engine starts from the initial states, so free the memory.
         search.ids.clear()
         search.states.clear()
-        learned[key] = result, self.growth, self.reduce
+        if not result.paths:
+            learned[key] = result, self.growth, self.reduce
         return None
 
     def schedule(self, search: MemoizedSearch, trial: ReductionTrial, handover: Handover) -> None:

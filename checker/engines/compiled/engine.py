@@ -89,6 +89,7 @@ def explore(
     complete = interrupted = False
     cycles = no_cycles()
     stopped = None
+    unreduced = None  # the result before a restart with reduction
     try:
         # Interrupts wait for the end of a batch, so that the partial result is consistent.
         with gc_disabled(), defer_interrupts(), search.threads.fast_switching():
@@ -106,6 +107,8 @@ def explore(
                         safety_model, workers=workers, wide=wide, reduce=True, previous=search
                     )
                     if is_reduction_worthwhile(trial):
+                        if search.states:
+                            unreduced = build_result(search, model, cycles)
                         search = new_search(reduce=True, previous=trial)
                 run_to_completion(search, observe)
                 is_exhausted = True
@@ -118,9 +121,10 @@ def explore(
         stopped = NO_MEMORY
     except KeyboardInterrupt:
         interrupted = True
-    return build_result(
+    result = build_result(
         search, model, cycles, complete=complete, interrupted=interrupted, stopped=stopped
     )
+    return result.with_paths_of(unreduced)
 
 
 def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cycles:
@@ -171,9 +175,9 @@ def build_result(
     model: Model,
     cycles: Cycles,
     *,
-    complete: bool,
-    interrupted: bool,
-    stopped: str | None,
+    complete: bool = False,
+    interrupted: bool = False,
+    stopped: str | None = None,
 ) -> Exploration:
     """Return the counts and verdicts of a finished or stopped search.
 
@@ -205,7 +209,12 @@ def build_result(
     if is_reduced and (failed is not None or interrupted):
         not_shortest = frozenset(counterexamples)
     elif is_reduced:
-        shortest, unproved = shorten(search, counterexamples)
+        try:
+            shortest, unproved = shorten(search, counterexamples)
+        except (KeyboardInterrupt, MemoryError) as cause:  # the longer paths are still valid
+            interrupted = isinstance(cause, KeyboardInterrupt)
+            shortest = {}
+            unproved = frozenset(counterexamples)
         not_shortest |= unproved
         if quiescence is not None and search.reexpanded:  # then the order is not breadth first
             not_shortest |= frozenset(quiescence.violations)

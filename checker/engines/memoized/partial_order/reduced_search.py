@@ -99,7 +99,12 @@ class ReducedSearch(ReferenceSearch):
             reduced=True,
             supports=NETWORK_KINDS,
         )
-        return replace(result, verdicts=verdicts, reductions=("partial-order",))
+        return replace(
+            result,
+            verdicts=verdicts,
+            reductions=("partial-order",),
+            not_shortest=frozenset(self.counterexamples).difference(self.full.counterexamples),
+        )
 
     def is_exhausted(self) -> bool:
         """Return whether the pass has expanded all of its states above `max_depth`."""
@@ -122,9 +127,10 @@ def search_to_fixed_point(
     dependencies. `max_states` limits each pass, and `allowance` all passes together.
     """
     allowance = MAX_FULL_PASSES * max_states
+    result: Exploration | None = None
     while True:
         search = ReducedSearch(full, sets, max_states, max_depth)
-        result = search.explore(observe)
+        result = search.explore(observe).with_paths_of(result)
         allowance -= len(search.states)
         # Another pass helps only if this one learned something and was not cut short.
         is_final = sets.version == search.initial_version

@@ -44,7 +44,8 @@ class ReductionTrial:
     """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
 
     A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
-    over. `reduced` is the reduced search's result, once that is usable.
+    over. `reduced` is the reduced search's result, once that is usable. `abandoned` is that of a
+    reduced search which did not finish; its traces are still valid.
     """
 
     def __init__(
@@ -55,6 +56,7 @@ class ReductionTrial:
         self.fallback = fallback
         self.observe = observe
         self.reduced: Exploration | None = None
+        self.abandoned: Exploration | None = None
 
     def __call__(self, full: MemoizedSearch) -> int | None:
         """Return the next milestone, or None to stop the unreduced search.
@@ -69,15 +71,15 @@ class ReductionTrial:
         limit = min(int(gain * STATES_PER_GAIN), full.max_states or MAX_REDUCED_STATES)
         limit = min(limit, MAX_REDUCED_STATES)
         result = search_to_fixed_point(full, sets, limit, full.max_depth, self.observe)
-        # The properties for which the reduced search has found a trace.
-        traced = [name for name, verdict in result.verdicts.items() if path_of(verdict)]
         if result.interrupted or result.failed is not None:
             self.reduced = result
         # The verdicts are settled, but the unreduced search may still find shorter traces.
-        elif result.complete or (full.first and is_outcome_decided(full.model, traced)):
+        elif result.complete or (full.first and is_outcome_decided(full.model, result.paths)):
             self.reduced = result
             full.on_milestone = self.shorten
             return self.shorten(full)
+        else:
+            self.abandoned = result
         return None
 
     def shorten(self, full: MemoizedSearch) -> int | None:
@@ -102,9 +104,9 @@ class ReductionTrial:
 
     def result(self, full: MemoizedSearch, unreduced: Exploration) -> Exploration:
         """Return the reduced search's result, with the traces that the unreduced one has found."""
-        # An unreduced search that ran to its end, or to a failing step, needs no other result.
+        # An unreduced search that ran to its end, or to a failing step, has the better counts.
         if self.reduced is None or unreduced.complete or unreduced.failed is not None:
-            return unreduced
+            return unreduced.with_paths_of(self.reduced)
         shortest = {name: unreduced.verdicts[name] for name in full.counterexamples}
         return replace(
             self.reduced,

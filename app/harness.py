@@ -106,7 +106,7 @@ class Harness(Generic[N]):
     ) -> list[Any]:
         """Call any handler, as in `call("link_down", "b")`. Its exceptions propagate.
 
-        A handler with a keyword-only parameter `connection` receives that number.
+        A handler with a parameter `connection` receives that number.
         """
         if handler not in EVENTS:
             raise UsageError(f"{handler!r} is not a handler; expected one of {', '.join(EVENTS)}")

@@ -9,11 +9,11 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
-from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from types import AsyncGeneratorType, CoroutineType, GeneratorType, MethodType
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
 from .errors import ModelError
-from .handlers import MAY_BRANCH, QUERIES
+from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler
 from .outcomes import LATER, HandlerCall, take_bounded
 from .sends import Close, Note, Open, ResetTimer
 from .values.identity import attributes, canonical
@@ -216,6 +216,29 @@ def has_handler(kind: type[Node], event: str) -> bool:
     return event == "restart" or callable(getattr(kind, method, None))
 
 
+def bound_handler(node: Node, event: str) -> Any:
+    """Return the handler that Python would call, or None. Data of the same name is passed over."""
+    method = getattr(type(node), event, None)
+    if not callable(method):
+        return None
+    assigned = vars(node).get(event)
+    return assigned if callable(assigned) else MethodType(method, node)
+
+
+def require_declared_handlers(effects: Effects, node: Node) -> None:
+    """Refuse a handler that only the instance has: its class decides which events a node gets."""
+    stored = vars(node)
+    for event in sorted(stored.keys() & HANDLERS.keys()):
+        is_declared = callable(getattr(type(node), event, None))
+        if is_declared or not callable(stored[event]):
+            continue
+        if fits_handler(stored[event], event, is_bound=True):
+            effects.refuse(
+                f"self.{event} is never called as a handler, because {type(node).__name__} has no"
+                f" method `{event}`; write one, or give the attribute another name"
+            )
+
+
 def with_effects(effects: Effects, event: str, function: Callable[[], T]) -> T:
     """Return `function()`, recording in `effects`. A refusal wins over any other result."""
     effects.event = event
@@ -246,6 +269,7 @@ def initialize(
     if kind.__init__ is object.__init__ and (args or kwargs):
         effects.refuse(f"{kind.__name__}() takes no arguments")
     with_effects(effects, "__init__", lambda: kind.__init__(node, *args, **kwargs))
+    require_declared_handlers(effects, node)
     initial = attributes(node)
     for name in kind.durable:
         if name not in initial:
@@ -261,15 +285,16 @@ def run_handler(
     """Call a handler, and return False if it defers the event. Its exceptions propagate.
 
     `effects` records its sends and timers. `connection` is passed only to a handler that has a
-    keyword-only parameter of that name.
+    parameter of that name.
     """
     arguments = tuple(arguments)
     call = HandlerCall(effects.name, event, arguments, connection)
-    handler = call.bind(getattr(type(node), event))
+    handler = call.bind(bound_handler(node, event))
     if event == "timeout":
         effects.timers.pop(arguments[0], None)  # a timer fires once
     effects.running = tuple(effects.timers)
-    result = with_effects(effects, event, lambda: handler(node, *arguments))
+    result = with_effects(effects, event, lambda: handler(*arguments))
+    require_declared_handlers(effects, node)
     if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
         # Closing it avoids the warning that it was never awaited.
         if isinstance(result, CoroutineType):
@@ -284,8 +309,8 @@ def run_query(effects: Effects, node: Node, query: str) -> list[Any]:
     """Return the node's packed "actions", or all its "timers" as (name, seconds) pairs."""
 
     def listed() -> list[Any]:
-        method = getattr(type(node), query, None)
-        result = method(node) if callable(method) else ()
+        method = bound_handler(node, query)
+        result = () if method is None else method()
         if isinstance(result, str) or not isinstance(result, Iterable):
             effects.refuse(f"must return a list, got {result!r}")
         items = take_bounded(result, f"{query}()", "items")

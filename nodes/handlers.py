@@ -36,10 +36,27 @@ PARAMETERS: Final = {  # of each handler, after self
 }
 METHODS: Final = tuple(PARAMETERS)
 ACTION_PARAMETERS: Final = {"actions": "", "act": "action"}  # handlers only as a pair
+HANDLERS: Final = PARAMETERS | ACTION_PARAMETERS
 QUERIES: Final = ("timers", "actions")  # these only read the node
 REQUIRED_HANDLERS: Final = ("receive", "timeout", "noted")  # must exist if their event occurs
 MAY_DEFER: Final = ("receive", "timeout", "act")  # only these may return LATER
 MAY_BRANCH: Final = ("start", "receive", "timeout", "act")  # these may have several outcomes
+
+
+def handler_header(event: str) -> str:
+    """Return how a handler's definition begins, such as "def timeout(self, name)"."""
+    parameters = ", ".join(filter(None, ("self", HANDLERS.get(event, "..."))))
+    return f"def {event}({parameters})"
+
+
+def fits_handler(function: Any, event: str, is_bound: bool = False) -> bool:
+    """Return whether a function accepts the arguments of this handler."""
+    arguments = (None,) * (len(HANDLERS[event].split()) + (not is_bound))
+    try:
+        signature(HandlerCall("", event, arguments).bind(function)).bind(*arguments)
+    except (TypeError, ValueError):  # ValueError: a built-in without a signature
+        return False
+    return True
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -150,7 +167,9 @@ def outcomes_in_any_order(
     can_branch = where.event in MAY_BRANCH and is_complete
     if not can_branch and not agree([*results, native], is_strict=False):
         if is_complete:
-            raise order_error(where, "but only start, receive and timeout may have alternatives")
+            raise order_error(
+                where, "but only start, receive, timeout and act may have alternatives"
+            )
         raise order_error(where, f"which has more than {MAX_ORDERS} orders")
     # An empty list of outcomes means LATER.
     if any(results) and not all(results):
@@ -201,8 +220,5 @@ def handler_error(
     try:
         signature(handler).bind(*arguments)
     except TypeError:
-        expected = ", ".join(
-            filter(None, ("self", (PARAMETERS | ACTION_PARAMETERS).get(name, "...")))
-        )
-        return ModelError(f"{where}: wrong signature; expected def {name}({expected})")
+        return ModelError(f"{where}: wrong signature; expected {handler_header(name)}")
     return HandlerError(where, error)

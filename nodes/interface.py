@@ -35,7 +35,7 @@ nondeterministic handler yields its alternatives.
 
 `sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open`, `Close`
 and `ResetTimer` requests. A message to a former neighbour is passed to `returned`, or lost without
-that handler. `receive`, `link_up`, `link_down` and `opened` may take a keyword-only `connection`.
+that handler. `receive`, `link_up`, `link_down` and `opened` may also take `connection`.
 """
 
 from __future__ import annotations
@@ -169,7 +169,9 @@ class NodeState:
             else:
                 outcomes.append((after, sends))
         if not outcomes and event not in MAY_DEFER:
-            raise ModelError(f"{where} returned LATER; only receive and timeout can be deferred")
+            raise ModelError(
+                f"{where} returned LATER; only receive, timeout and act can be deferred"
+            )
         return tuple(outcomes)
 
     def with_returns(

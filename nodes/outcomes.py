@@ -49,10 +49,12 @@ class HandlerCall:
     connection: int = 0
 
     def bind(self, handler: Any) -> Any:
-        """Return the handler with `connection` filled in, if it is a keyword-only parameter."""
-        if self.event not in CONNECTION_EVENTS or not takes_connection(
-            getattr(handler, "__func__", handler)
-        ):
+        """Return the bound handler with `connection` filled in, if it has that extra parameter."""
+        if self.event not in CONNECTION_EVENTS:
+            return handler
+        function = getattr(handler, "__func__", handler)
+        positional = len(self.arguments) + (function is not handler)  # a method also gets `self`
+        if not takes_connection(function, positional):
             return handler
         # The first argument is the sender. A message from Tell or from the node itself uses no
         # link.
@@ -64,9 +66,15 @@ class HandlerCall:
 
 
 @lru_cache(1024)
-def takes_connection(function: Callable[..., object]) -> bool:
-    parameter = signature(function).parameters.get("connection")
-    return parameter is not None and parameter.kind is parameter.KEYWORD_ONLY
+def takes_connection(function: Callable[..., object], positional: int) -> bool:
+    """Return whether `connection` is a parameter that this many arguments leave unfilled."""
+    parameters = signature(function).parameters
+    parameter = parameters.get("connection")
+    if parameter is None:
+        return False
+    if parameter.kind is parameter.POSITIONAL_OR_KEYWORD:
+        return [*parameters].index("connection") >= positional
+    return parameter.kind is parameter.KEYWORD_ONLY
 
 
 def parse_outcomes(answer: Any, node: Any, where: HandlerCall | str) -> list[Outcome]:

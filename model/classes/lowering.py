@@ -14,8 +14,8 @@ from functools import cache, cached_property
 from itertools import count
 from typing import Any
 
-from roamcheck.model.compiler.validation import validate_keywords
-from roamcheck.model.network import Move, Network, Restart, Tell
+from roamcheck.model.compiler.validation import may_restart, validate_keywords
+from roamcheck.model.network import Move, Network, Tell
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import ModelError
@@ -253,13 +253,6 @@ def node_inputs(network: Network) -> Iterator[object]:
         # A `Tell` contributes its message, and a function move itself. Other moves hold no code.
         if isinstance(move, Tell) or not isinstance(move, Move):
             yield getattr(move, "message", move)
-
-
-def may_restart(network: Network) -> bool:
-    """Return whether a node may restart. A move that is not a built-in one might do that."""
-    return bool(network.crashes) or any(
-        isinstance(move, Restart) or not isinstance(move, Move) for move in network.all_moves()
-    )
 
 
 def observes_send_order(network: Network) -> bool:

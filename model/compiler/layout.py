@@ -140,7 +140,7 @@ class NodeLayout(ABC):
         if len(outcomes) != 1:
             raise ModelError(
                 f"{node_name}.{event} has {len(outcomes)} alternative outcomes, but only start,"
-                " receive and timeout may have several"
+                " receive, timeout and act may have several"
             )
         return outcomes[0]
 

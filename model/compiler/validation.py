@@ -15,9 +15,10 @@ from roamcheck.model.network import (
     Move,
     Network,
     Partition,
+    Restart,
 )
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.lint import class_errors, uncalled_handlers
+from roamcheck.nodes.guards.lint import class_errors, ignored_durable, uncalled_handlers
 from roamcheck.nodes.handlers import METHODS
 from roamcheck.nodes.outcomes import require_hashable
 from roamcheck.nodes.values.snapshot import Snapshot
@@ -61,6 +62,8 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
     for name, node in frozen:
         require_hashable(node, name)
         raise_first(uncalled_handlers(node))
+        if may_restart(net):
+            raise_first(ignored_durable(node))
     for keyword in ("links", "at_once"):
         for pair in getattr(net, keyword) or ():
             if isinstance(pair, str) or not isinstance(pair, Collection) or len(pair) != 2:
@@ -70,6 +73,13 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
             for name in pair:
                 require_node(name, names, f"{pair!r} in {keyword}")
     return initial_nodes
+
+
+def may_restart(network: Network) -> bool:
+    """Return whether a node may restart. A move that is not a built-in one might do that."""
+    return bool(network.crashes) or any(
+        isinstance(move, Restart) or not isinstance(move, Move) for move in network.all_moves()
+    )
 
 
 def raise_first(problems: Iterable[str]) -> None:

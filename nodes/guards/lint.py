@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Container, Iterator
+from collections.abc import Collection, Container, Iterator
 from difflib import get_close_matches
 from functools import lru_cache
 from inspect import getsource
 from textwrap import dedent
-from types import GeneratorType, MemberDescriptorType
+from types import FunctionType, GeneratorType, MemberDescriptorType
 from typing import Any
 
-from roamcheck.nodes.handlers import METHODS, PARAMETERS
-from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.handlers import (
+    ACTION_PARAMETERS,
+    METHODS,
+    PARAMETERS,
+    fits_handler,
+    handler_header,
+)
+from roamcheck.nodes.values.identity import attributes, is_standard
 
 from .mutation import nested_code
 
@@ -49,11 +55,44 @@ def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str
             missing = [
                 method for method in (*similar, stem) if method in PARAMETERS.keys() - members
             ]
-            # Prefer a handler that the class lacks. One that it has is suggested only for a method
-            # of the class itself, not an inherited one.
-            suggestions = missing or (similar if name in vars(kind) else [])
-            if suggestions and not calls_method(kind, name):
+            # A handler that the class inherits may be the target of a misspelled override. Beside
+            # the handler itself, as `received` is beside `receive`, the name is deliberate.
+            is_own = name in vars(kind)
+            overridden = [method for method in similar if is_own and method not in vars(kind)]
+            suggestions = missing or [m for m in overridden if not is_query(value, unlike=m)]
+            if suggestions and name not in used_names(kind):
                 yield f"{kind.__name__}.{name} is never called; did you mean {suggestions[0]}?"
+
+
+def is_query(method: Any, unlike: str) -> bool:
+    """Return whether a method takes only `self`, whereas the handler `unlike` takes more."""
+    return fits_handler(method, "start") and not fits_handler(method, unlike)
+
+
+def unpaired_handlers(kind: type, is_frozen: bool, may_restart: bool) -> Iterator[str]:
+    """Yield a warning for each method with a handler's name and signature that no event calls.
+
+    Such a method is not refused, since the model may use it as an ordinary one.
+    """
+
+    def has(name: str) -> bool:
+        method = getattr(kind, name, None)
+        return callable(method) and fits_handler(method, name)
+
+    pairs = [("act", "actions"), ("actions", "act")]
+    if is_frozen:  # a class node can also use `set_timer`
+        pairs.append(("timeout", "timers"))
+    for name, partner in pairs:
+        if has(name) and not has(partner):
+            yield (
+                f"{kind.__name__}.{name} is not used as a handler: write"
+                f" {handler_header(partner)}, or rename {name}"
+            )
+    if may_restart and not is_frozen and has("restart"):
+        yield (
+            f"{kind.__name__}.restart is not called after a crash: use `durable` and start(), and"
+            " rename restart"
+        )
 
 
 def uncalled_handlers(node: Any) -> Iterator[str]:
@@ -64,7 +103,7 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
     kind = type(node)
     stored = {*attributes(node), *getattr(kind, "_fields", ())}
     has_timeout = callable(getattr(kind, "timeout", None))
-    for name, parameters in PARAMETERS.items():
+    for name in PARAMETERS:
         member = getattr(kind, name, None)
         if name in stored:
             description = "a field"
@@ -81,15 +120,29 @@ def uncalled_handlers(node: Any) -> Iterator[str]:
             is_handler = False
         # With a `timeout` method, `timers` is surely meant as a handler, whatever it holds.
         if is_handler or (name == "timers" and has_timeout and not callable(member)):
-            expected = ", ".join(filter(None, ("self", parameters)))
             yield (
                 f"{kind.__name__}.{name} is {description}, so it is never called as a handler;"
-                f" write def {name}({expected}), and give data another name"
+                f" write {handler_header(name)}, and give data another name"
             )
-    if has_timeout and not hasattr(node, "timers") and not calls_method(kind, "timeout"):
+    if has_timeout and not hasattr(node, "timers") and "timeout" not in used_names(kind):
         yield (
             f"{kind.__name__}.timeout is never called, because no timer is set; write"
             " def timers(self), which returns {name: seconds}"
+        )
+
+
+def ignored_durable(node: Any) -> Iterator[str]:
+    """Yield an error if a frozen node lists fields in `durable`, which a restart would ignore."""
+    kind = type(node)
+    if callable(getattr(kind, "restart", None)):
+        return
+    durable = getattr(node, "durable", ())
+    names = [durable] if isinstance(durable, str) else durable
+    stored = [*attributes(node), *getattr(kind, "_fields", ())]
+    if isinstance(names, Collection) and any(name in stored for name in names):
+        yield (
+            f"{kind.__name__}.durable applies only to subclasses of roamcheck.Node; write"
+            " def restart(self), which returns the node that survives a crash"
         )
 
 
@@ -107,16 +160,45 @@ def looks_like_handler(node: Any, name: str) -> bool:
 
 @lru_cache(256)
 def has_actions(kind: type) -> bool:
-    """Return whether a frozen node's `actions` and `act` are handlers, and not its own helpers."""
-    are_defined = all(callable(getattr(kind, name, None)) for name in ("actions", "act"))
-    return are_defined and not calls_method(kind, "act")
+    """Return whether a frozen node's `actions` and `act` are handlers."""
+    methods = {name: getattr(kind, name, None) for name in ACTION_PARAMETERS}
+    if not all(map(callable, methods.values())):
+        return False
+    # Methods with other parameters cannot be handlers. If nothing else uses them, they are called
+    # all the same, so that the wrong signature is reported.
+    fits = all(fits_handler(method, name) for name, method in methods.items())
+    return fits or "act" not in used_names(kind)
 
 
-def calls_method(kind: type, name: str) -> bool:
-    """Return whether any method or property of the class mentions `name`."""
-    members = [getattr(m, "fget", m) for base in kind.__mro__ for m in vars(base).values()]
-    codes = [member.__code__ for member in members if hasattr(member, "__code__")]
-    return any(name in part.co_names for code in codes for part in nested_code(code))
+def used_names(kind: type, follows_globals: bool = False) -> set[str]:
+    """Return the names in a class's code, and optionally in the functions and classes it names.
+
+    A name that occurs here may have a use other than as a handler. That can excuse a method from a
+    refusal, but never switches off one that could be a handler.
+    """
+    names: set[str] = set()
+    queue: list[Any] = [kind]
+    visited = set()
+    for value in queue:  # the queue grows during the loop
+        if id(value) in visited:
+            continue
+        visited.add(id(value))
+        if isinstance(value, type):
+            # `Node` itself names the handlers and `timers`.
+            bases = [base for base in value.__mro__ if not is_library_class(base)]
+            members = [member for base in bases for member in vars(base).values()]
+            queue += [getattr(m, "fget", m) for m in members if not isinstance(m, type)]
+        elif isinstance(value, FunctionType):
+            found = {name for part in nested_code(value.__code__) for name in part.co_names}
+            names |= found
+            if follows_globals and not is_standard(value):
+                queue += [value.__globals__.get(name) for name in found]
+                queue.append(getattr(value, "__wrapped__", None))
+    return names
+
+
+def is_library_class(kind: type) -> bool:
+    return kind is object or kind.__module__ == "roamcheck.nodes.class_node"
 
 
 def missing_returns(kind: type) -> Iterator[str]:

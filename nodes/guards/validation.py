@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from inspect import isabstract, signature
+from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.handlers import ACTION_PARAMETERS, PARAMETERS
-from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.handlers import HANDLERS, fits_handler, handler_header
 
-from .lint import calls_method, misspelled_handlers
+from .lint import misspelled_handlers, used_names
 
 
 def node_class_errors(kind: type[Node]) -> Iterator[str]:
@@ -21,9 +20,10 @@ def node_class_errors(kind: type[Node]) -> Iterator[str]:
         is_collection = isinstance(value, Collection) and not isinstance(value, str)
         if not is_collection or not all(isinstance(item, str) for item in value):
             yield f'{name}.{setting} must be a tuple of names, such as ("log",), got {value!r}'
-    handlers = PARAMETERS | ACTION_PARAMETERS
-    defined = {event for event in handlers if callable(getattr(kind, event, None))}
-    defined -= {helper for helper in ("restart", "act") if is_helper(kind, helper, defined)}
+    defined = {event for event in HANDLERS if callable(getattr(kind, event, None))}
+    # `restart`, and `act` without `actions`, are no handlers. A class may use them as it likes.
+    ordinary = {"restart"} if "actions" in defined else {"restart", "act"}
+    defined -= ordinary & used_names(kind)
     if isabstract(kind):
         yield f"{name} is an abstract class"
     if "restart" in defined:
@@ -36,16 +36,17 @@ def node_class_errors(kind: type[Node]) -> Iterator[str]:
             yield f"{name} has {event}(), but no method `{needed}`; write one"
     if "timeout" in defined and isinstance(getattr(kind, "timers", None), property):
         yield f"{name}.timers is a property, so it is never called; write def timers(self)"
+    if "timeout" in defined and "timers" not in defined and has_idle_timers(kind):
+        yield (
+            f"{name}.timers is data, so no timer is set; write def timers(self), or call"
+            " self.set_timer"
+        )
     for event in sorted(defined):
-        parameters = ", ".join(filter(None, ("self", handlers[event])))
-        try:
-            # `bind` fills in the optional `connection` parameter. None stands for the sender.
-            handler = HandlerCall(name, event, arguments=(None,)).bind(getattr(kind, event))
-            signature(handler).bind(*parameters.split())  # one dummy argument per parameter
-        except TypeError:
-            yield f"{name}.{event}: wrong signature; expected def {event}({parameters})"
+        if not fits_handler(getattr(kind, event), event):
+            yield f"{name}.{event}: wrong signature; expected {handler_header(event)}"
 
 
-def is_helper(kind: type, method: str, defined: Collection[str]) -> bool:
-    """Return whether a method merely has a handler's name, and the class itself calls it."""
-    return calls_method(kind, method) and (method != "act" or "actions" not in defined)
+def has_idle_timers(kind: type[Node]) -> bool:
+    """Return whether a class has data called `timers`, but no code that leads to `timeout`."""
+    has_data = hasattr(kind, "timers") or "timers" in used_names(kind)
+    return has_data and used_names(kind, follows_globals=True).isdisjoint(("set_timer", "timeout"))

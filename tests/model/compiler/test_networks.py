@@ -353,7 +353,7 @@ def lit(p: Lamp) -> bool:
         ),
         (
             Network({"a": node(start=lambda self: LATER)}),
-            "only receive and timeout can be deferred",
+            "only receive, timeout and act can be deferred",
         ),
         (Network({"": Reader()}), "must not be empty"),
         (with_receive(lambda self, who, m: (self, [(who, m)])), "cannot send to None"),

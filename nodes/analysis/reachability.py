@@ -174,6 +174,10 @@ class Scan:
         for name, value in defaults(function):
             self.add_variable(f"{path}.{name}", value)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            # Lazy annotations see the class body through this cell. The class has its own watch.
+            # If `slots=True` has replaced the class, the collector empties this dict at any time.
+            if name == "__classdict__":
+                continue
             self.add_variable(f"{path}.{name}", *read_cell(cell))
             # Watch the cell too, since `nonlocal` can rebind the variable.
             if not self.is_harmless(f"{path}.{name}"):

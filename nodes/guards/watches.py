@@ -20,6 +20,11 @@ from types import CellType, GeneratorType, MappingProxyType, MemberDescriptorTyp
 from typing import Any, TypeAlias
 
 from roamcheck.nodes.values.class_layout import is_native
+from roamcheck.nodes.values.interpreter import (
+    is_sealed_iterator,
+    loop_indices,
+    read_sealed_iterator,
+)
 
 ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 UNSET = object()
@@ -222,7 +227,17 @@ def read_generator(generator: Any) -> tuple[object, ...]:
     """Return a generator's position, and the objects that it holds."""
     frame = generator.gi_frame
     parts = [part for part in gc.get_referents(generator) if part is not frame]
-    return (frame and frame.f_lasti, *parts)
+    position = (frame.f_lasti, *loop_indices(generator)) if frame else None
+    return (position, *parts)
+
+
+def read_iterator(base: type, iterator: object) -> Iterator[object]:
+    """Yield the fields of an `itertools` object that cannot be pickled, and what it holds."""
+    fields, *parts = read_sealed_iterator(base, iterator)
+    yield fields
+    for part in parts:
+        # An internal tuple may have empty slots. The collector skips them; a loop would crash.
+        yield from gc.get_referents(part) if type(part) is tuple else (part,)
 
 
 def read_opaque(value: Any) -> tuple[object, ...]:
@@ -285,6 +300,8 @@ def native_watch(path: str, value: Any, base: Any) -> Watch:
         return Watch(path, value, lambda variable: (variable.get(UNSET),), first)
     if base is itertools.count:
         return Watch(path, value, lambda counter: (repr(counter),), first)
+    if is_sealed_iterator(base):
+        return Watch(path, value, partial(read_iterator, base), hidden)
     if base is GeneratorType:
         return Watch(path, value, read_generator, hidden)
     if base in ATOMS:

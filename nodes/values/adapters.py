@@ -12,6 +12,7 @@ import _random
 import copyreg
 import gc
 import io
+import itertools
 import re
 import threading
 import types
@@ -28,6 +29,13 @@ from typing import Any
 
 from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
 from .hash_tables import CHANGED_KEY, has_current_hashes
+from .interpreter import (
+    count_arguments,
+    is_sealed_iterator,
+    loop_indices,
+    read_sealed_iterator,
+    repeat_arguments,
+)
 
 JSON_OPTIONS = (
     "strict",
@@ -36,11 +44,22 @@ JSON_OPTIONS = (
     "parse_float",
     "parse_int",
     "parse_constant",
+    *(["array_hook"] if hasattr(_json.make_scanner, "array_hook") else []),  # new in Python 3.15
 )
 FRAMES: dict[type, str] = {
     types.GeneratorType: "gi_frame",
     types.CoroutineType: "cr_frame",
     types.AsyncGeneratorType: "ag_frame",
+}
+# Their own fields and the objects that they hold are all of their state. Of the others, `product`
+# points to further memory, and `zip_longest` holds a tuple that is unsafe to read.
+SELF_CONTAINED_ITERATORS = (
+    *(itertools.chain, itertools.compress, itertools.cycle, itertools.dropwhile),
+    *(itertools.filterfalse, itertools.islice, itertools.starmap, itertools.takewhile),
+)
+ITERATOR_ARGUMENTS: dict[type, Callable[[Any], tuple[object, ...]]] = {
+    itertools.count: count_arguments,
+    itertools.repeat: repeat_arguments,
 }
 
 
@@ -254,7 +273,7 @@ def read_generator(generator: Any) -> Iterable[Any]:
     # a profile hook, catches one. The position fixes the stack's depth, so nothing is lost.
     while parts[-1] is None:
         parts.pop()
-    return frame.f_lasti, *parts
+    return frame.f_lasti, *loop_indices(generator), *parts
 
 
 def read_table_iterator(iterator: Any) -> Iterable[Any]:
@@ -280,6 +299,8 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
     parts: Any
     if base in copyreg.dispatch_table:
         parts = copyreg.dispatch_table[base](value)
+    elif type(value) in ITERATOR_ARGUMENTS and is_sealed_iterator(base):
+        parts = base, ITERATOR_ARGUMENTS[base](value)
     # From Python 3.12 on, pickling these iterators warns that it is deprecated.
     elif base.__module__ == "itertools":
         with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -373,6 +394,10 @@ ADAPTERS: dict[type, Adapter] = {
     ),
     **{base: mapping_adapter(base) for base in (dict, defaultdict, OrderedDict)},
     **dict(table_adapters()),
+    **{
+        base: Adapter(OPAQUE, partial(read_sealed_iterator, base))
+        for base in filter(is_sealed_iterator, SELF_CONTAINED_ITERATORS)
+    },
     types.MappingProxyType: view_adapter(types.MappingProxyType),
     **{base: constructor_adapter(base, base.__getnewargs__) for base in SCALARS},
     bytearray: constructor_adapter(bytearray, lambda value: (bytes(memoryview(value)),)),

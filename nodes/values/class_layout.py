@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import types
 from dataclasses import dataclass
 from enum import Enum
@@ -24,6 +25,7 @@ PROGRAM_TYPES: tuple[Any, ...] = (
     *(types.ModuleType, types.FunctionType, types.BuiltinFunctionType),
     *(types.MethodDescriptorType, types.WrapperDescriptorType, types.MemberDescriptorType),
     *(types.GetSetDescriptorType, types.EllipsisType, types.NotImplementedType),
+    *filter(None, [vars(builtins).get("sentinel")]),  # new in Python 3.15
 )
 # Immutable values whose attributes include lazily filled caches; pickling omits those.
 PYTHON_VALUE_MODULES = ("fractions", "ipaddress", "pathlib", "typing")

@@ -185,7 +185,11 @@ def attributes(value: Any) -> dict[str, Any]:
     slots, derived = _layout(kind)
     stored = {name: getattr(value, name) for name in slots if hasattr(value, name)}
     if kind.__dictoffset__:
-        stored.update(vars(value))
+        try:
+            stored.update(vars(value))
+        except TypeError:  # a TypeVar written in C has room for attributes, but no `__dict__`
+            if kind.__module__ != "typing":
+                raise
     for name in derived:
         stored.pop(name, None)
     return stored

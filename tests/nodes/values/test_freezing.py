@@ -16,6 +16,7 @@ import queue
 import random
 import re
 import struct
+import sys
 import threading
 import time
 import types
@@ -163,7 +164,16 @@ def half_decoded(encoding):
         (after(iter([1, 2])), list),
         (after(enumerate(zip("abc", range(3), strict=True))), list),
         (after(iter(deque("ab"))), list),
-        (after(itertools.cycle("ab")), next),
+        pytest.param(
+            after(itertools.cycle("ab")),
+            next,
+            marks=pytest.mark.skipif(sys.version_info >= (3, 14), reason="compared, not copied"),
+        ),
+        (after(itertools.count(1)), next),
+        (after(itertools.count(0.5, 2)), next),
+        (after(itertools.count(2**70)), next),
+        (after(itertools.repeat("a", 3)), list),
+        (itertools.repeat("a"), next),
         (after(io.BytesIO(b"a\nb")), list),
         (after(io.StringIO("a\nb")), list),
         (random.Random(1), random.Random.random),

@@ -1,0 +1,120 @@
+"""Reads the state that newer versions of CPython keep where no Python API shows it.
+
+From 3.15 on, a loop over a sequence has no iterator object. Its index is a tagged integer on the
+frame's stack, which the garbage collector does not list. Without it, two rounds of a loop over
+equal items would look like one state.
+
+From 3.14 on, the iterators of `itertools` cannot be pickled, which hides their counters too.
+
+Memory is only read, and only within the object. A frame's layout is not taken on trust: a trial on
+a known generator must give the known answer, or else generators are refused.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import gc
+from collections.abc import Iterator
+from functools import cache
+from struct import calcsize
+from typing import Any
+
+from .forms import UnsupportedState
+
+WORD = calcsize("P")
+TAG_BITS = 2
+INTEGER_TAG = 0b11  # CPython's Py_INT_TAG; the address of an object never ends in these bits
+HIDDEN_LOOPS = "a generator, whose loops cannot be read in this version of Python"
+
+
+def read_words(value: object, size: int) -> list[int]:
+    """Return the first `size` bytes of an object, as machine words."""
+    return memoryview(ctypes.string_at(id(value), size - size % WORD)).cast("P").tolist()
+
+
+def stack_integers(generator: Any) -> list[int]:
+    """Return the tagged integers in the frame of an unfinished generator or coroutine."""
+    words = read_words(generator, generator.__sizeof__())
+    # The variables and the stack follow the fixed fields, of which the last but one is the stack
+    # pointer. The words beyond that pointer are left over from earlier instructions.
+    start = type(generator).__basicsize__ // WORD
+    end = (words[start - 2] - id(generator)) // WORD
+    if not start <= end <= len(words):
+        raise UnsupportedState(HIDDEN_LOOPS)
+    return [word >> TAG_BITS for word in words[start:end] if word & INTEGER_TAG == INTEGER_TAG]
+
+
+def trial_loops() -> Iterator[Any]:
+    """Yield generators that are in the first round of a loop over each kind of sequence."""
+
+    def loop(items: Any) -> Iterator[None]:
+        for _ in items:
+            yield
+
+    def delegate(items: Any) -> Iterator[Any]:
+        yield from items
+
+    for function in (loop, delegate):
+        for items in ((0, 0), [0, 0], "aa", b"aa", range(2)):
+            generator = function(items)
+            next(generator)
+            yield generator
+
+
+def has_iterator(generator: Any) -> bool:
+    return any(isinstance(part, Iterator) for part in gc.get_referents(generator))
+
+
+def counts_rounds(generator: Any) -> bool:
+    """Return whether the stack of one of the `trial_loops` shows how often it has looped."""
+    before = stack_integers(generator)
+    next(generator)
+    return (before, stack_integers(generator)) == ([1], [2])
+
+
+@cache
+def hides_loop_indices() -> bool:
+    """Return whether some loops have no iterator. Raises UnsupportedState if unreadable."""
+    hidden = [generator for generator in trial_loops() if not has_iterator(generator)]
+    if not all(map(counts_rounds, hidden)):
+        raise UnsupportedState(HIDDEN_LOOPS)
+    return bool(hidden)
+
+
+def loop_indices(generator: Any) -> list[int]:
+    """Return the positions of an unfinished generator's loops that have no iterator object."""
+    return stack_integers(generator) if hides_loop_indices() else []
+
+
+def is_sealed_iterator(kind: type) -> bool:
+    """Return whether a class is one of those in `itertools` that cannot be pickled."""
+    return kind.__module__ == "itertools" and "__reduce__" not in vars(kind)
+
+
+def read_sealed_iterator(base: type, iterator: object) -> tuple[object, ...]:
+    """Return the fields of an `itertools` object as one tuple, then the objects that it holds.
+
+    A field is a counter or flag, or None in place of the address of one of those objects.
+    """
+    parts = gc.get_referents(iterator)
+    addresses = set(map(id, parts))
+    words = read_words(iterator, base.__basicsize__)[object.__basicsize__ // WORD :]
+    return tuple(None if word in addresses else word for word in words), *parts
+
+
+def count_arguments(counter: object) -> tuple[object, ...]:
+    """Return the arguments with which `itertools.count` continues like `counter`."""
+    _, *numbers = gc.get_referents(counter)  # the first is the class
+    if len(numbers) == 2:
+        return tuple(numbers)
+    # With a step of 1, a small count is a C integer, which only the text shows.
+    return (int(repr(counter).removeprefix("count(").removesuffix(")")),)
+
+
+def repeat_arguments(repeater: Any) -> tuple[object, ...]:
+    """Return the arguments with which `itertools.repeat` continues like `repeater`."""
+    _, item = gc.get_referents(repeater)  # the first is the class
+    try:
+        return item, repeater.__length_hint__()
+    except TypeError:  # it is endless
+        return (item,)

@@ -152,6 +152,8 @@ class ScriptedCall(Effects):
             def invoke() -> Any:
                 if is_new:
                     args, keywords = arguments[0]
+                    if type(self.node) is not definition.kind:  # a restart undoes a change of class
+                        self.node.__class__ = definition.kind
                     return initialize(self, self.node, args, dict(keywords))
                 if call.event in QUERIES:
                     return run_query(self, self.node, call.event)

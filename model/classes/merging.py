@@ -11,9 +11,10 @@ from collections.abc import Callable, Container, Hashable, Mapping
 from functools import cached_property, partial
 from typing import Any, NoReturn
 
-from roamcheck.model.compiler.steps import BranchLimitExceeded
+from roamcheck.model.compiler.steps import CHANGES_CLASS, GAINS_HANDLER, BranchLimitExceeded
+from roamcheck.nodes.class_node import Node, has_handler
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.handlers import MAY_BRANCH, QUERIES
+from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised
 from roamcheck.nodes.values.identity import canonical, identity
@@ -21,7 +22,7 @@ from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from .calls import NodeFailure
-from .table import LocalState, LocalStateTable, Transition, call_key, node_paths
+from .table import LocalState, LocalStateTable, Transition, call_key, node_paths, observes_sends
 
 KEEPS_ORDER = "dict order of "  # with a class name, a key of the branch limits
 MAX_TEXT_LENGTH = 400
@@ -41,8 +42,8 @@ class MergedSnapshot(Snapshot):
         self.digest = digest  # identifies the snapshot within a global state
         self.variants = [state]
         self.name = state.definition.name
-        self.kind = state.definition.kind
-        self.is_merged = merger.merges(self.kind)
+        self.kind = state.kind
+        self.is_merged = merger.merges(state.definition.kind)
         # By `call_key`: the call, and its results by a key that all variants must share.
         self.reactions: dict[str, tuple[HandlerCall, dict[str, Any]]] = {}
         self.watchers: dict[Hashable, Callable[[], object]] = {}  # called for each new variant
@@ -192,12 +193,30 @@ class Merger:
             for result in results
             if not isinstance(result, NodeFailure)
         ]
+        for snapshot, _ in outcomes:
+            if snapshot.kind is not state.kind:
+                self.allow_change(state.kind, snapshot.kind)
         # If merging would make a real step look like no change, rebuild with dict order kept.
         if any(self.hides_step(state, call, r) for r in results if isinstance(r, Transition)):
-            keep_order(state.definition.kind)
+            keep_order(state)
         if len(outcomes) > 1:
             outcomes.sort(key=canonical)
         return {identity(outcome): outcome for outcome in outcomes} | dict(sorted(failures.items()))
+
+    def allow_change(self, old: type[Node], new: type[Node]) -> None:
+        """Request a rebuild unless the model provides for this change of a node's class.
+
+        Properties must range over the node, and the handlers that it gains need steps.
+        """
+        flags = [CHANGES_CLASS + old.__name__]
+        flags += [
+            GAINS_HANDLER + event
+            for event in (*METHODS, "act")
+            if has_handler(new, event) and not has_handler(old, event)
+        ]
+        for flag in flags:
+            if flag not in self.branch_limits:
+                raise BranchLimitExceeded(1, flag)
 
     def hides_step(self, state: LocalState, call: HandlerCall, result: Transition) -> bool:
         """Return whether a fair step may change only the order, and so pass for quiescence.
@@ -209,7 +228,7 @@ class Merger:
         # Nothing is hidden if the state is unchanged, or if its snapshot changes too.
         if result.state is state or self.by_state[result.state] is not self.by_state[state]:
             return False
-        if call.event == "timeout" or state.definition.observes_send_order:
+        if call.event == "timeout" or observes_sends(state.definition, state.kind):
             return True
         # A message is a plain tuple (receiver, message), and `call.name` is the node itself.
         return any(type(send) is tuple and send[0] == call.name for send in result.sends)
@@ -220,14 +239,14 @@ class Merger:
         `expected` has the results of `call` in that first variant, keyed as by `results`.
         """
         if self.results(state, call).keys() != expected.keys():
-            keep_order(state.definition.kind)
+            keep_order(state)
 
 
-def keep_order(kind: type) -> NoReturn:
-    """Request a model in which the states of this class are not merged.
+def keep_order(state: LocalState) -> NoReturn:
+    """Request a model in which the states of this node's class are not merged.
 
     States are merged if they differ only in dict order. The exception makes the checker record the
     key among its branch limits, rebuild the model and search again.
     """
     # The key acts as a flag: only its presence matters, not the limit of 1.
-    raise BranchLimitExceeded(1, KEEPS_ORDER + kind.__name__)
+    raise BranchLimitExceeded(1, KEEPS_ORDER + state.definition.kind.__name__)

@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
-from roamcheck.nodes.class_node import Node, allocate
+from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
@@ -56,12 +56,14 @@ class LocalState:
     def __init__(
         self,
         definition: NodeDefinition,
+        kind: type[Node],
         frozen: Frozen,
         timers: Timers,
         context: str,
         derivation: Derivation | None,
     ) -> None:
         self.definition = definition
+        self.kind = kind  # not the definition's, if the node has assigned to `__class__`
         self.timers = timers  # the running timers, as (name, seconds) pairs
         self.derivation = derivation
         self.form = frozen.form
@@ -189,7 +191,7 @@ class LocalStateTable:
         """
         definition = state.definition
         # Without the method, the timers are those that handlers have set, and there is no action.
-        if not callable(getattr(definition.kind, call.event, None)):
+        if not callable(getattr(state.kind, call.event, None)):
             return state.timers if call.event == "timers" else ()
         node = state.restore(chooses_set_order=True)
 
@@ -254,9 +256,11 @@ class LocalStateTable:
                 return effects, None
         except NodeFailure as failure:
             return effects, failure
+        if state is not None and type(node) is not state.kind:
+            require_compatible(call, definition, type(node))
         sends = tuple(effects.sends)
         # Nothing sees the order of sends to different nodes, so make it canonical.
-        if len(sends) > 1 and not definition.observes_send_order:
+        if len(sends) > 1 and not observes_sends(definition, type(node)):
             sends = FIFO.normalize(sends, across_receivers=True)
         timers = tuple(sorted(effects.timers.items()))
         return effects, Transition(self.intern(definition, node, timers, derivation), sends)
@@ -281,12 +285,28 @@ class LocalStateTable:
         key = frozen.form, context
         state = self.states.get(key)
         if state is None:
-            state = LocalState(definition, frozen, timers, context, derivation)
+            state = LocalState(definition, type(node), frozen, timers, context, derivation)
             if self.may_merge:
                 unordered = freeze_node(definition, node, unordered=True)
                 state.unordered_digest = digest((unordered.form, state.context))
             self.states[key] = state
         return state
+
+
+def observes_sends(definition: NodeDefinition, kind: type[Node]) -> bool:
+    """Return whether the order of a node's sends can matter while it has class `kind`."""
+    return definition.observes_send_order or has_handler(kind, "returned")
+
+
+def require_compatible(call: HandlerCall, definition: NodeDefinition, new: type[Node]) -> None:
+    """Refuse a change of class that would invalidate the states and reactions in the table."""
+    original = definition.kind
+    prefix = f"{call} turns a {original.__name__} into a {new.__name__}"
+    # A monitor would see the order of every node's sends, which the table has normalized.
+    if has_handler(new, "sent") and not definition.observes_send_order:
+        raise ModelError(f"{prefix}, which adds `sent`: define it in both classes")
+    if not set(original.ignore) <= set(new.ignore):
+        raise ModelError(f"{prefix}, which ignores less: give both classes the same `ignore`")
 
 
 def freeze_node(

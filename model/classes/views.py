@@ -62,7 +62,7 @@ class Views(ObjectLayer):
         if not isinstance(node, MergedSnapshot):  # an immutable node needs no copy
             return node
         if node.is_merged:  # the caller may read anything, including the order
-            keep_order(node.kind)
+            keep_order(node.variants[0])
         return self.copy(node.variants[0])
 
     def projected_key(self, node: Any, fields: Fields) -> Hashable:
@@ -95,9 +95,9 @@ class Views(ObjectLayer):
         parts = tuple((name, stored[name]) for name in fields if name in stored)
         # Simple values have no dict order, and can be encoded without freezing them.
         if all(type(value) in PLAIN for _, value in parts):
-            return Projection((state.definition.kind, *map(encode_tuple, parts)), has_order=False)
+            return Projection((state.kind, *map(encode_tuple, parts)), has_order=False)
         frozen = freeze_node(state.definition, parts)
-        key = self.keys.setdefault((state.definition.kind, frozen.form), len(self.keys))
+        key = self.keys.setdefault((state.kind, frozen.form), len(self.keys))
         return Projection(key, frozen.has_order)
 
     def call(self, prop: ObjectProperty, states: dict[str, Any]) -> bool | str:
@@ -171,7 +171,7 @@ class ObjectProperty:
         results = [self.evaluate(arguments, options, keys) for keys in product(*options)]
         for node in ordered:
             if len(node.variants) > 1 and len({result is True for result in results}) > 1:
-                keep_order(node.kind)
+                keep_order(node.variants[0])
             node.watchers[self, *map(id, arguments.values())] = partial(self, arguments)
         return results[0]  # all variants agree on whether the property holds
 
@@ -202,5 +202,5 @@ class ObjectProperty:
                 states[name] = node.variants[0]
                 fields = self.fields(name, node.kind)
                 if node.is_merged and self.views.projection(states[name], fields).has_order:
-                    keep_order(node.kind)
+                    keep_order(node.variants[0])
         return self.views.call(self, states)

@@ -33,7 +33,7 @@ from roamcheck.model.network import (
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import distinct, identity
-from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer
+from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
 
 from .branching import EffectCache
 from .budget import BudgetCost
@@ -46,7 +46,9 @@ from .layout import BUDGET, Accesses, has_tag, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
 from .steps import (
+    CHANGES_CLASS,
     DISTINCT_MESSAGES,
+    GAINS_HANDLER,
     NO_BRANCHING,
     Act,
     BranchLimitExceeded,
@@ -91,6 +93,23 @@ class NetworkCompiler(NetworkLayout):
             keeps_delivered=self.keeps_delivered,
             effect_cache=self.effect_cache,
         )
+
+    @cached_property
+    def changing_nodes(self) -> list[str]:
+        """The nodes of those classes whose instances a search has seen to change class."""
+        return [
+            name
+            for name in self.nodes
+            if any(
+                CHANGES_CLASS + node_class(nodes[name]).__name__ in self.branch_limits
+                for nodes in self.initial_nodes
+            )
+        ]
+
+    def has_handler(self, name: str, method: str) -> bool:
+        """Return whether the node has this handler at first, or may gain it with another class."""
+        may_gain = GAINS_HANDLER + method in self.branch_limits and name in self.changing_nodes
+        return may_gain or super().has_handler(name, method)
 
     @cached_property
     def keeps_delivered(self) -> bool:

@@ -12,7 +12,9 @@ from dataclasses import dataclass, field, is_dataclass, replace
 from typing import Any
 
 from roamcheck.model.interface import Projection, Slot
+from roamcheck.nodes.analysis.bytecode import compares_variables
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
+from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import encode_tuple, identity
 from roamcheck.nodes.values.snapshot import ObjectLayer, is_snapshot, node_class
@@ -66,7 +68,7 @@ class PropertyReads:
         """Analyze which node attributes `func` reads through each of its `parameters`.
 
         `by_parameter` omits those for which the analysis fails. `needs_distinct_nodes` is set if
-        the function takes `net` and compares node objects.
+        the function may compare node objects.
         """
         self.compiler = compiler
         self.func = func
@@ -79,7 +81,33 @@ class PropertyReads:
             if (reads := node_reads(func, group)) is not None
         }
         net = self.by_parameter.get("net")
-        self.needs_distinct_nodes = net is not None and net.reads.compares_nodes
+        if net is not None:
+            self.needs_distinct_nodes = net.reads.compares_nodes
+        else:
+            is_analyzed = len(self.by_parameter) == len(groups)
+            self.needs_distinct_nodes = not is_analyzed and self.may_compare_nodes()
+
+    def may_compare_nodes(self) -> bool:
+        """Return whether any code that the function can reach may compare two nodes with `is`.
+
+        Copying the nodes regardless would break a comparison with a constant, `node is IDLE`.
+        """
+        frozen = [
+            node
+            for nodes in self.compiler.initial_nodes
+            for node in nodes.values()
+            if not is_snapshot(node)
+        ]
+        if not frozen:  # each class node is an object of its own
+            return False
+        scan = Scan(is_harmless=lambda path: False)
+        scan.add("", (self.func, *dict.fromkeys(map(type, frozen))))
+        # The generated `__eq__` of a dataclass uses `is`, but its result depends only on fields.
+        return any(
+            compares_variables(code)
+            for code, _ in scan.code.values()
+            if not code.co_qualname.startswith("__create_fn__")
+        )
 
     def projections(self, slots: dict[str, Slot]) -> dict[Slot, Projection | None] | None:
         """Return, by slot, a function that extracts the part of its value that the property reads.
@@ -131,16 +159,18 @@ class DistinctNodes:
     """
 
     def __init__(self, values: Any, node_count: int) -> None:
-        """Copy each repeated node object among the first `node_count` slots, which hold nodes."""
+        """The first `node_count` slots hold nodes. A slot is read only when it is asked for."""
         self.values = values
-        # By slot, the value that replaces the one in `values`.
-        self.copies = dict[Slot, NodeState]()
-        seen = set[int]()
-        for slot in range(node_count):
-            node = values[slot].node
-            if id(node) in seen and is_record(node):
-                self.copies[slot] = replace(values[slot], node=copy(node))
-            seen.add(id(node))
+        self.node_count = node_count
+        self.shown = dict[Slot, NodeState]()
 
     def __getitem__(self, slot: Slot) -> Any:
-        return self.copies.get(slot) or self.values[slot]
+        if slot >= self.node_count:
+            return self.values[slot]
+        if slot not in self.shown:
+            state = self.values[slot]
+            is_shared = any(other.node is state.node for other in self.shown.values())
+            if is_shared and is_record(state.node):
+                state = replace(state, node=copy(state.node))
+            self.shown[slot] = state
+        return self.shown[slot]

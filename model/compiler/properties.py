@@ -18,6 +18,7 @@ from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
+from roamcheck.nodes.analysis.bytecode import returns_value
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.snapshot import node_class, unpack
 from roamcheck.nodes.violation import Violation
@@ -133,6 +134,24 @@ def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
     ]
 
 
+def require_paired(
+    compiler: NetworkCompiler, trigger: PropertyFunction, response: PropertyFunction
+) -> None:
+    """Refuse a leads-to property in which two names may or may not mean the same node."""
+    before = dict(class_parameters(compiler, trigger))
+    after = dict(class_parameters(compiler, response))
+    for old, new in product(before, after):
+        if old in after or new in before:
+            continue
+        if set(nodes_of_class(compiler, before[old])) & set(nodes_of_class(compiler, after[new])):
+            first = function_label(trigger)
+            second = function_label(response)
+            raise ModelError(
+                f"{first} leads to {second}: is {new!r} the same node as {old!r}? If so, give them"
+                f" one name; if not, give {second} both parameters"
+            )
+
+
 def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> list[tuple[str, type]]:
     """Return the property parameters that range over all nodes of a class, as (name, class).
 
@@ -170,7 +189,12 @@ def instantiate(
     marks a state constraint.
     """
     params = class_parameters(compiler, *funcs)
-    candidates = {name: nodes_of_class(compiler, kind) for name, kind in params}
+    if property_kind is PropertyKind.LEADS_TO:
+        require_paired(compiler, *funcs)
+    changing = compiler.changing_nodes
+    candidates = {
+        name: dict.fromkeys([*nodes_of_class(compiler, kind), *changing]) for name, kind in params
+    }
     analyses = [PropertyReads(compiler, func, required_parameters(func)) for func in funcs]
     for names in product(*candidates.values()):
         chosen = dict(zip(candidates, names, strict=True))
@@ -180,16 +204,18 @@ def instantiate(
             all(issubclass(node_class(nodes[v]), kind) for v, kind in classes)
             for nodes in compiler.initial_nodes
         ]
-        # Skip an assignment that repeats a node, or that fits no initial state.
-        if len(set(names)) < len(names) or not any(fits):
+        fits_later = not any(fits) and any(v in changing for v in names)
+        # Skip an assignment that repeats a node, or that can never fit.
+        if len(set(names)) < len(names) or not (any(fits) or fits_later):
             continue
         for index, reads in enumerate(analyses):
             result = make_predicate(compiler, reads, chosen, property_kind)
             if not all(fits):
                 # Where the classes differ, a trigger must be false and any other predicate pass.
-                is_premise = property_kind is PropertyKind.LEADS_TO and index == 0
+                # But giving up a class that a node took on does not count as a response.
+                is_false = property_kind is PropertyKind.LEADS_TO and (index == 0 or fits_later)
                 slots = [(compiler.slot[node], kind) for node, kind in classes]
-                result = guard_by_class(result, slots, OTHER_CLASS if is_premise else None)
+                result = guard_by_class(result, slots, OTHER_CLASS if is_false else None)
             yield result
 
 
@@ -264,14 +290,13 @@ def make_predicate(
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
 
     takes_net = "net" in bindings
+    node_count = len(compiler.nodes) if takes_net else len(slots)
 
     def bind(values: tuple[Any, ...]) -> dict[str, Any]:
-        if not takes_net:
-            return {name: state.node for name, state in zip(slots, values, strict=True)}
         # If the function compares node objects, no two names may share one.
-        state: Any = (
-            DistinctNodes(values, len(compiler.nodes)) if reads.needs_distinct_nodes else values
-        )
+        state: Any = DistinctNodes(values, node_count) if reads.needs_distinct_nodes else values
+        if not takes_net:
+            return {name: state[index].node for index, name in enumerate(slots)}
         nodes = {name: state[slot].node for name, slot in slots.items()}
         return {**nodes, "net": LazyNet.from_state(compiler, state)}
 
@@ -299,13 +324,18 @@ def call_property(
         if property_kind is None:  # a failed assertion in a constraint must not prune silently
             raise
         result = str(error).strip().partition("\n")[0]
+    finally:
+        # The function may have caught an exception that was meant for the checker.
+        net = arguments.get("net")
+        if net is not None and net.interruption is not None:
+            raise net.interruption
     if not isinstance(result, RESULT_TYPES):
-        # A property that uses `assert` passes by returning None.
+        # A property that only uses `assert` passes by returning None.
         code = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
-        if result is not None or property_kind is None or code is None or not has_assert(code):
+        if result is not None or property_kind is None or code is None or not only_asserts(code):
             raise ModelError(
                 f"{function_label(func)} returned {result!r}; a property must return True, False"
-                " or a text that describes the violation, or use assert"
+                " or a text that describes the violation, or use assert and never return a value"
             )
         result = True
     return result
@@ -336,6 +366,11 @@ def to_violation(
 
 
 @lru_cache(256)
+def only_asserts(code: CodeType) -> bool:
+    """Return whether None means success. Beside other results, it is a forgotten `return`."""
+    return has_assert(code) and not returns_value(code)
+
+
 def has_assert(code: CodeType) -> bool:
     """Return whether a function can raise AssertionError itself; `python -O` removes asserts."""
     # The opcode, or else a name, refers to AssertionError. A constant only mentions it.
@@ -354,9 +389,14 @@ def description(func: Any) -> str:
 
 
 class LazyNet(Net):
-    """A `Net` that computes each attribute on first use, so that unused slots are not read."""
+    """A `Net` that computes each attribute on first use, so that unused slots are not read.
 
-    __slots__ = ("compiler", "values")
+    Computing one may raise, for example RebuildModel, inside the property's own `try`.
+    `interruption` keeps that exception, so that the caller can raise it again.
+    """
+
+    __slots__ = ("compiler", "interruption", "values")
+    interruption: Exception | None
     compiler: NetworkCompiler
     values: Sequence[Any]
 
@@ -365,12 +405,18 @@ class LazyNet(Net):
         net = object.__new__(cls)
         object.__setattr__(net, "compiler", compiler)
         object.__setattr__(net, "values", values)
+        object.__setattr__(net, "interruption", None)
         return net
 
     def __getattr__(self, name: str) -> Any:
         if name not in NET_ATTRIBUTES:
             raise AttributeError(f"net has no attribute {name!r}, only {', '.join(NET_ATTRIBUTES)}")
-        object.__setattr__(self, name, value := NET_ATTRIBUTES[name](self.compiler, self.values))
+        try:
+            value = NET_ATTRIBUTES[name](self.compiler, self.values)
+        except Exception as error:
+            object.__setattr__(self, "interruption", error)
+            raise
+        object.__setattr__(self, name, value)
         return value
 
 

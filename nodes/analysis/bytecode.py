@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dis import EXTENDED_ARG, get_instructions, opmap
+from itertools import pairwise
 from types import CodeType
 
 LOAD_GLOBAL = opmap["LOAD_GLOBAL"]
 OTHER_GLOBAL_OPCODES = {opmap[name] for name in ("STORE_GLOBAL", "DELETE_GLOBAL", "LOAD_NAME")}
+CONSTANT_LOADS = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
+FIXED_LOADS = (*CONSTANT_LOADS, "LOAD_GLOBAL")
+VARIABLE_LOADS = ("LOAD_FAST", "LOAD_FAST_BORROW", "LOAD_DEREF")
 
 
 def nested_code(code: CodeType) -> Iterator[CodeType]:
@@ -38,6 +42,39 @@ def imports(code: CodeType) -> Iterator[tuple[str, tuple[str, ...], int]]:
     for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
         if step.opname == "IMPORT_NAME":
             yield step.argval, members.argval or (), level.argval
+
+
+def returns_value(code: CodeType) -> bool:
+    """Return whether a function may return anything but the constant None."""
+    for previous, step in pairwise(get_instructions(code)):
+        if step.opname == "RETURN_CONST":
+            is_none = step.argval is None
+        elif step.opname == "RETURN_VALUE":
+            # A jump may arrive with another value than the one that was just loaded.
+            is_constant = previous.opname in CONSTANT_LOADS and not step.is_jump_target
+            is_none = is_constant and previous.argrepr == "None"
+        else:
+            continue
+        if not is_none:
+            return True
+    return False
+
+
+def compares_variables(code: CodeType) -> bool:
+    """Return whether code may test if two values, neither a global or constant, are one object."""
+    if not {"id", "is_", "is_not"}.isdisjoint(code.co_names):
+        return True
+    # Without the attribute loads, `Phase.IDLE` looks like the global that it belongs to.
+    names = [
+        s.opname for s in get_instructions(code) if s.opname not in ("LOAD_ATTR", "EXTENDED_ARG")
+    ]
+    for index, name in enumerate(names):
+        if name == "IS_OP":
+            left, right = names[index - 2 : index]
+            is_fixed = right in FIXED_LOADS or (left in FIXED_LOADS and right in VARIABLE_LOADS)
+            if not is_fixed:
+                return True
+    return False
 
 
 def argument_count(code: CodeType, offset: int) -> int:

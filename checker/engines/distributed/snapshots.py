@@ -70,12 +70,13 @@ class SnapshotCodec(ValueCodec):
         form, name_and_timers = content
         name, timers = ValueThawer(name_and_timers, self).run()
         node = thaw(form, self.references)
-        for initial in self.nodes.initial_states:
-            if name in initial and type(node) is initial[name].definition.kind:
-                # None: the call that led to this state ran in another process, and is not known.
-                state = self.nodes.table.intern(initial[name].definition, node, timers, None)
-                if state.digest == digest:
-                    return self.merger.snapshot(state)
+        definitions = [each[name].definition for each in self.nodes.initial_states if name in each]
+        # If none has the node's class, then the node has changed its class.
+        for definition in [d for d in definitions if d.kind is type(node)] or definitions:
+            # None: the call that led to this state ran in another process, and is not known.
+            state = self.nodes.table.intern(definition, node, timers, None)
+            if state.digest == digest:
+                return self.merger.snapshot(state)
         return None
 
     def require_portable(self, value: MergedSnapshot | FrozenPacket) -> None:

@@ -1,0 +1,171 @@
+"""What a property function sees of the nodes, and what its result means."""
+
+from dataclasses import dataclass
+
+import pytest
+
+from roamcheck import Crash, Network, Node, Restart, Tell, check
+from roamcheck.nodes.errors import ModelError
+
+BOTH = [Tell("a", "x"), Tell("b", "y")]
+engines = pytest.mark.parametrize("engine", ["tabled", "reference"])
+
+
+class Replica(Node):
+    def __init__(self):
+        self.log = []
+
+    def receive(self, sender, entry):
+        self.log.append(entry)
+
+
+class Follower(Node):
+    def receive(self, sender, message):
+        self.__class__ = Leader
+
+
+class Leader(Follower):
+    def receive(self, sender, message):
+        pass
+
+
+@dataclass(frozen=True)
+class Process:
+    phase: str = "idle"
+
+    def receive(self, sender, message):
+        return CRITICAL
+
+
+CRITICAL = Process("critical")
+
+
+def pair(kind, **properties):
+    return Network({"a": kind(), "b": kind()}, moves=BOTH, **properties)
+
+
+def test_none_is_refused_from_a_property_that_also_returns_values():
+    def answered(a):
+        assert len(a.log) <= 1
+        if a.log:
+            return True
+
+    with pytest.raises(ModelError, match="answered returned None"):
+        check(pair(Replica, always=[answered]))
+
+
+def test_none_passes_in_a_property_that_only_asserts():
+    def short(a):
+        if not a.log:
+            return
+        assert len(a.log) == 1
+
+    check(pair(Replica, always=[short])).assert_holds()
+
+
+@engines
+def test_a_property_cannot_swallow_a_rebuild(engine):
+    def agree(net):
+        try:
+            return net.nodes["a"].log[0] == net.nodes["b"].log[0]
+        except BaseException:
+            return True
+
+    check(pair(Replica, always=[agree]), engine=engine).assert_violated("agree")
+
+
+@engines
+def test_properties_see_a_change_of_class(engine):
+    def counted(net):
+        return sum(isinstance(node, Leader) for node in net.nodes.values()) <= 1
+
+    def named(a):
+        return type(a) is Follower
+
+    def ranging(p: Leader, q: Leader):
+        return False
+
+    nodes = {"a": Follower(), "b": Leader()}
+    network = Network(nodes, moves=BOTH, always=[counted, named, ranging])
+    check(network, engine=engine).assert_violated("counted", "named", "ranging")
+
+
+def test_a_restart_restores_the_original_class():
+    class Candidate(Node):
+        def receive(self, sender, message):
+            self.has_won = True
+            self.__class__ = Leader
+
+    def leads_by_election(a):
+        return isinstance(a, Candidate) or hasattr(a, "has_won")
+
+    moves = [Tell("a", "x"), Crash("a"), Restart("a")]
+    check(Network({"a": Candidate()}, moves=moves, always=[leads_by_election])).assert_holds()
+
+
+@engines
+def test_a_new_class_may_add_handlers(engine):
+    class Idle(Node):
+        def receive(self, sender, message):
+            self.__class__ = Timed
+
+    class Timed(Idle):
+        def timers(self):
+            return {"tick": 1}
+
+        def timeout(self, name):
+            self.has_ticked = True
+
+        def actions(self):
+            return ["go"]
+
+        def act(self, action):
+            self.has_acted = True
+
+    def not_both(a):
+        return not (hasattr(a, "has_ticked") and hasattr(a, "has_acted"))
+
+    check(pair(Idle, always=[not_both]), engine=engine).assert_violated("not_both")
+
+
+def test_a_node_may_not_become_a_monitor():
+    class Idle(Node):
+        def receive(self, sender, message):
+            self.__class__ = Monitor
+
+    class Monitor(Idle):
+        def sent(self, sender, to, message):
+            pass
+
+    with pytest.raises(ModelError, match="into a Monitor, which adds `sent`"):
+        check(pair(Idle, always=[lambda a: True]))
+
+
+@engines
+def test_equal_frozen_nodes_are_different_objects(engine):
+    def in_net(net):
+        for p in net.nodes.values():
+            for q in net.nodes.values():
+                if p is not q and p == q == CRITICAL:
+                    return f"{p} and {q} are both inside"
+        return True
+
+    def as_parameters(p: Process, q: Process):
+        return p is q or "idle" in (p.phase, q.phase)
+
+    def with_constant(net):
+        return sum(node is CRITICAL for node in net.nodes.values()) <= 1
+
+    network = pair(Process, always=[in_net, as_parameters, with_constant])
+    check(network, engine=engine).assert_violated("in_net", "as_parameters", "with_constant")
+
+
+def test_leads_to_refuses_names_that_may_mean_one_node():
+    def waits(p: Process):
+        return p.phase == "idle"
+
+    def enters(process: Process):
+        return process.phase == "critical"
+
+    with pytest.raises(ModelError, match="is 'process' the same node as 'p'"):
+        check(pair(Process, leads_to=[(waits, enters)]))

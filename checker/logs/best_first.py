@@ -314,8 +314,8 @@ class LogSearch(StepSelector):
         match = first.to_match(is_complete=True)
         if self.is_finished(first.cursor):
             return match
-        # If no fault can explain the pending steps, drop the queued alternatives. `visits` is paused
-        # just before it expands the latest visit, so the search goes on from that one alone.
+        # If no fault can explain the pending steps, drop the queued alternatives. `visits` is
+        # paused before it expands the latest visit, so the search goes on from that one alone.
         if not self.may_finish(match.last):
             frontier.queue.clear()
             frontier.may_speculate = False

@@ -29,7 +29,7 @@ from roamcheck.model.compiler.faults.time import TICK_DIVIDES
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
-from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 
 Target: TypeAlias = "Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]"
 
-FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL)
+FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
 MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
 LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
 
@@ -210,7 +210,7 @@ def locate(target: str) -> tuple[Project, str, str]:
     module, name = split_target(target)
     if isinstance(target, LocatedTarget):
         return target.project, module, name
-    project = Project.from_file(module) if module.endswith(".py") else Project.from_module(module)
+    project = Project.from_file(module) if is_source_name(module) else Project.from_module(module)
     if project is None:
         raise FileError(f"{module}: no such file, bundled scenario or module")
     return project, module, name

@@ -13,7 +13,7 @@ import importlib.util
 import linecache
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from hashlib import sha256
 from importlib.machinery import ModuleSpec, PathFinder
@@ -22,8 +22,13 @@ from types import ModuleType
 from zipimport import zipimporter
 
 import roamcheck
-from roamcheck.checker.storage.files import FileError
-from roamcheck.nodes.analysis.origins import STANDARD_LIBRARY, is_user_path, top_level
+from roamcheck.checker.storage.files import FileError, detect_encoding
+from roamcheck.nodes.analysis.origins import (
+    STANDARD_LIBRARY,
+    is_source_name,
+    is_user_path,
+    top_level,
+)
 from roamcheck.nodes.errors import ModelError
 
 NEVER_HIDDEN = {"roamcheck", "__main__", "__mp_main__"}
@@ -130,7 +135,7 @@ class Project:
             return False
         attributes = getattr(module, "__dict__", {})
         if file := attributes.get("__file__"):
-            return file.endswith(".py") and is_user_path(file)
+            return is_source_name(file) and is_user_path(file)
         return any(map(is_user_path, attributes.get("__path__") or ()))  # a namespace package
 
     def import_model(self) -> ModuleType:
@@ -151,9 +156,10 @@ class Project:
             self.hidden |= {*map(top_level, files), *shadowed} - NEVER_HIDDEN
         self.sources = {name: sha256(file.read_bytes()).hexdigest() for name, file in files.items()}
         name = self.module_name
-        with self.imports():
+        with self.imports(), encoding_errors(files.values()):
             # A package or its member needs the normal import, for its relative imports to work.
-            if "." in name or self.path.stem == "__init__":
+            # That import does not find a file whose suffix is in upper case.
+            if self.path.suffix == ".py" and ("." in name or self.path.stem == "__init__"):
                 return importlib.import_module(name)
             if name in sys.modules and not is_outdated(sys.modules[name], self.path):
                 return sys.modules[name]
@@ -161,6 +167,7 @@ class Project:
             name = f"{name}_" if name in NEVER_HIDDEN or name in sys.stdlib_module_names else name
             module = sys.modules[name] = self.modules[name] = ModuleType(name)
             module.__file__ = str(self.path)
+            module.__package__ = name.rpartition(".")[0]
             code = compile(self.path.read_bytes(), self.path, "exec", dont_inherit=True)
             exec(code, vars(module))
             return module
@@ -204,6 +211,22 @@ class Project:
                     files[name] = Path(origin)
                     queue.append(name)
         return files
+
+
+@contextmanager
+def encoding_errors(files: Iterable[Path]) -> Iterator[None]:
+    """Name the file behind Python's error about null bytes, which has neither file nor cause."""
+    try:
+        yield
+    except (SyntaxError, ValueError) as error:
+        if "null bytes" in str(error):
+            for file in files:
+                if b"\0" in file.read_bytes():
+                    problem = "is UTF-16" if detect_encoding(file) == "utf-16" else "has null bytes"
+                    raise ModelError(
+                        f"{file}: {problem}, which Python cannot read; save it as UTF-8"
+                    ) from None
+        raise
 
 
 def forget_directory_listings() -> None:

@@ -102,7 +102,7 @@ class BundleBuilder:
         if origin is None:
             return
         path = Path(origin).absolute()
-        is_source = path.suffix == ".py" and path.is_file()
+        is_source = path.suffix.lower() == ".py" and path.is_file()
         if is_source and (is_user_path(origin) or top in map(top_level, self.modules)):
             self.add_module(name, path)
         elif is_source and name == top and (files := small_library_files(path)):

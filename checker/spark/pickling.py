@@ -190,7 +190,7 @@ def user_modules_by_value(model_module: str) -> Iterator[set[str]]:
             continue
         file = vars(module).get("__file__") or ""
         is_own = is_user_path(file) or top_level(name) == top_level(model_module)
-        if file.endswith(".py") and is_own:
+        if file.lower().endswith(".py") and is_own:
             modules[name] = module
     registry: Any = cloudpickle
     # Afterwards, unregister only the modules that the caller had not registered.

@@ -51,6 +51,11 @@ def is_user_path(path: str) -> bool:
     return not is_installed and not path.startswith(STANDARD_LIBRARY)
 
 
+def is_source_name(file: str) -> bool:
+    """Return whether a file is named like Python source, in any case, as Windows allows."""
+    return file.lower().endswith(".py")
+
+
 def origin_of(namespace: Mapping[str, Any]) -> Origin:
     """Return the origin of the module that has these globals."""
     name = str(namespace.get("__name__"))
@@ -59,7 +64,7 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER
     # Tested before the package's name, since a user's file may be named like a library.
-    if isinstance(file, str) and file.endswith(".py") and is_user_path(file):
+    if isinstance(file, str) and is_source_name(file) and is_user_path(file):
         return Origin.USER
     if package in DIAGNOSTIC_PACKAGES:
         return Origin.DIAGNOSTIC

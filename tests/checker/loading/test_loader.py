@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import ALL, UsageError, check, load
+from roamcheck import ALL, ModelError, UsageError, check, load
 from roamcheck.checker.loading.factories import ParamText, convert
 
 MODEL = """
@@ -140,3 +140,23 @@ def test_set_flag_parses_literals_and_booleans(key, text, value):
 def test_set_flag_rejects_invalid_values_for_boolean_and_numeric_parameters(key, text):
     with pytest.raises(UsageError, match=f"parameter {key} must be"):
         convert("factory", factory, key, ParamText(text))
+
+
+@pytest.mark.parametrize("file", ["model.py", "limits.py"])
+@pytest.mark.parametrize(
+    ("encoding", "problem"), [("utf-16", "is UTF-16"), ("utf-16-le", "has null bytes")]
+)
+def test_a_utf16_source_is_named(file, encoding, problem):
+    write("limits.py", "STEP = 1")
+    write("model.py", model())
+    Path(file).write_text(Path(file).read_text(), encoding=encoding)
+    with pytest.raises(ModelError, match=f"{file}: {problem}.*save it as UTF-8"):
+        load("model.py")
+
+
+@pytest.mark.parametrize("top", ["import limits", "from . import limits"])
+@pytest.mark.parametrize("target", ["shop/MODEL.PY", "shop/MODEL.PY:build"])
+def test_the_suffix_may_be_in_upper_case(top, target):
+    write("shop/limits.py", "STEP = 7")
+    write("shop/MODEL.PY", model(top))
+    assert check(target)["small"].trace is not None

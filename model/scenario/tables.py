@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import unicodedata
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from difflib import get_close_matches
@@ -139,7 +140,7 @@ class Table:
     def line(self, key: str) -> str:
         """Return a single-line string, empty if the key is absent."""
         raw = require_string((*self.path, key), self.get(key, ""))
-        if len(raw) > MAX_LINE_LENGTH or not raw.isprintable():
+        if len(raw) > MAX_LINE_LENGTH or not all(map(is_text_character, raw)):
             raise FieldError(
                 (*self.path, key),
                 show(raw),
@@ -210,3 +211,8 @@ def require_name(path: KeyPath, raw: object) -> str:
     if not NAME.fullmatch(text):
         raise FieldError(path, show(raw), "not a name", NAME_RULE)
     return text
+
+
+def is_text_character(character: str) -> bool:
+    """Return whether a character may be in a line of prose, which has spaces of any width."""
+    return character.isprintable() or unicodedata.category(character) == "Zs"

@@ -70,13 +70,21 @@ class NodeFailure(HandlerError):
 
     @cached_property
     def place(self) -> str:
-        """The exception's type, and its innermost line outside the standard library."""
-        location = "?"
+        """The exception's type, and its innermost line outside the standard library.
+
+        Where the stack overflows depends on the checker's own frames. So the line of a
+        RecursionError is the outermost one that is also in the deeper half of the traceback.
+        """
+        locations = []
         for frame, line in walk_tb(self.error.__traceback__):
             module = str(frame.f_globals.get("__name__"))
             package = module.partition(".")[0]
             if package != "roamcheck" and package not in sys.stdlib_module_names:
-                location = f"{basename(frame.f_code.co_filename)}:{line}"
+                locations.append(f"{basename(frame.f_code.co_filename)}:{line}")
+        location = locations[-1] if locations else "?"
+        if isinstance(self.error, RecursionError):
+            deeper_half = set(locations[len(locations) // 2 :])
+            location = next((each for each in locations if each in deeper_half), location)
         return f"{type(self.error).__name__} at {location}"
 
 

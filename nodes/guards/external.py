@@ -15,6 +15,7 @@ CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "c
 CONVERSIONS = {"localtime": 1, "gmtime": 1, "ctime": 1, "asctime": 1, "strftime": 2}
 SYSTEM_CALLS = (
     {"urandom", "getrandom", "times", "fork", "system", "posix_spawn", "pipe"}
+    | {"getpid", "getppid"}
     | {"open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"}
     | {"mkdir", "rmdir", "remove", "unlink", "rename", "replace"}
 )

@@ -85,6 +85,8 @@ EXTERNAL = {
     "random.Random()": "random.Random",
     "uuid.uuid4()": "uuid.uuid4",
     "os.urandom(1)": "os.urandom",
+    "os.getpid()": "os.getpid",
+    "os.getppid()": "os.getppid",
     "try: time.monotonic()\nexcept BaseException: pass": "time.monotonic",
     "logging.getLogger('x').error('.'); time.time()": "time.time",
     "self.send('node', []); time.time()": "time.time",

@@ -91,7 +91,10 @@ class Check:
     def run(self) -> Result:
         """Return the result. Whatever ends a later attempt, the traces found so far are kept."""
         dispatch.prepare_checkpoint(self.builder, self.engine, self.options)
-        with dispatch.engine_resources(self.builder, self.engine, self.options) as self.resources:
+        with (
+            dispatch.lock_checkpoint(self.options),
+            dispatch.engine_resources(self.builder, self.engine, self.options) as self.resources,
+        ):
             self.began = monotonic()
             try:
                 return self.builder.with_model(self.attempt)

@@ -163,6 +163,7 @@ def sweep(
                 else scenario_plan(scenarios, options)
             )
             store = open_store(out, stack.enter_context(sweep_session(options["master"], conf)))
+            stack.enter_context(store.locked())
             plan.prepare(store, resume)  # claims the folder, or verifies that it can be resumed
             early_code = execute_sweep(plan, store)
         except RoamcheckError as error:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.storage.scratch import exclusive
 from roamcheck.checker.storage.sources import version
 from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.verdicts import vacuity
@@ -226,6 +227,13 @@ def prepare_checkpoint(builder: ModelBuilder, name: str, options: EngineOptions)
         builder.system = system.with_branch_limits(limits)
     elif options.resume:
         LOG.warning("note: %s holds no checkpoint yet; starting a new search", options.checkpoint)
+
+
+def lock_checkpoint(options: EngineOptions) -> AbstractContextManager[None]:
+    """Keep other searches out of the checkpoint folder. Raises FileError if it is in use."""
+    if options.checkpoint is None or "://" in str(options.checkpoint):  # a URI is no folder
+        return nullcontext()
+    return exclusive(Path(options.checkpoint))
 
 
 def discard_checkpoint(options: EngineOptions) -> None:

@@ -1,4 +1,4 @@
-"""Temporary folders that are cleaned up even if their process is killed."""
+"""Locks on folders, and temporary folders that are cleaned up even if their process is killed."""
 
 from __future__ import annotations
 
@@ -8,6 +8,10 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+
+from roamcheck.nodes.quoting import printable
+
+from .files import FileError
 
 try:
     import fcntl
@@ -43,6 +47,34 @@ def scratch() -> Iterator[Path]:
     finally:
         shutil.rmtree(path, ignore_errors=True)
         os.close(handle)
+
+
+@contextmanager
+def exclusive(folder: Path) -> Iterator[None]:
+    """Create the folder and keep other runs out of it. Raises FileError if it is in use.
+
+    Without a lock the work goes ahead: some file systems have none, and a folder that cannot be
+    created is reported by the code that writes to it.
+    """
+    handle = None
+    try:
+        if fcntl is not None:
+            folder.mkdir(parents=True, exist_ok=True)
+            handle = lock(folder)
+    except BlockingIOError:
+        raise FileError(
+            f"{printable(str(folder))}: is in use by another run of roamcheck; wait for it to end,"
+            " or name another folder"
+        ) from None
+    except (OSError, ValueError):
+        pass
+    try:
+        yield
+    finally:
+        if handle is not None:
+            # Closing is not enough: the caller's program may have forked a copy of the descriptor.
+            fcntl.flock(handle, fcntl.LOCK_UN)
+            os.close(handle)
 
 
 def lock(folder: Path) -> int:

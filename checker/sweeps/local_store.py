@@ -11,7 +11,7 @@ import json
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -26,6 +26,7 @@ from roamcheck.checker.storage.files import FileError, exists, read_text, requir
 from roamcheck.checker.storage.jsonlines import encode_line, parse_object
 from roamcheck.checker.storage.manifests import reject_newer, write_manifest
 from roamcheck.checker.storage.resume import reuse_or_archive
+from roamcheck.checker.storage.scratch import exclusive
 
 from . import frames, store
 from .parquet import DAMAGE_HINT, atomic_file, read_rows, to_table, write_table
@@ -57,6 +58,9 @@ class LocalStore(Store):
     def __post_init__(self) -> None:
         self.path = self.path.absolute()
         self.location = str(self.path)
+
+    def locked(self) -> AbstractContextManager[None]:
+        return exclusive(self.path)
 
     # ---- the manifest ----------------------------------------------------------------------------
 

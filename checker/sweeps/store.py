@@ -16,6 +16,7 @@ from __future__ import annotations
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -68,6 +69,10 @@ class Store(ABC):
     def manifest(self) -> dict[str, Any] | None:
         """Return the contents of the manifest, or None if there is none."""
         return None
+
+    def locked(self) -> AbstractContextManager[None]:
+        """Keep other runs from writing to the store. Only local folders have a lock."""
+        return nullcontext()
 
     def prepare(self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool) -> None:
         """Write the manifest, or verify that the stored rows may be reused.

@@ -55,8 +55,9 @@ def run_sweep(
     plan: Plan, store: Store, resume: bool = False, on_progress: ProgressCallback = lambda _: None
 ) -> None:
     """Prepare the store and run the unfinished jobs. Raises what `run_jobs` raises."""
-    plan.prepare(store, resume)
-    run_phases(plan, store, on_progress)
+    with store.locked():
+        plan.prepare(store, resume)
+        run_phases(plan, store, on_progress)
 
 
 def run_phases(plan: Plan, store: Store, on_progress: ProgressCallback) -> None:

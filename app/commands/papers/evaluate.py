@@ -126,8 +126,9 @@ def evaluate(
         warn_unused_readings((p["protocol"].partition(" ")[0] for p in points), evaluation.reading)
         with sweep_session(master, spark_properties(master, conf)) as session:
             store = open_store(out, session, SCHEMA)
-            code = run_evaluation(evaluation, jobs, store, resume)
-            records = collect_records(store, jobs)
+            with store.locked():
+                code = run_evaluation(evaluation, jobs, store, resume)
+                records = collect_records(store, jobs)
         finished = [record for record in records if "error" not in record]
         figure_paths = [] if figure_folder is None else save_figures(figure_folder, finished)
     except RoamcheckError as error:

@@ -86,7 +86,7 @@ class TestWatchdog:
 
 def test_separate_handler_calls_do_not_add_up_to_a_timeout(monkeypatch):
     monkeypatch.setattr(watchdog, "user_calls", lambda: {0: [sys._getframe()]})
-    watch, ages = watchdog.Watch(0, timeout=1), {}
+    watch, ages = watchdog.WatchedBlock(0, timeout=1), {}
     for _ in range(100):
         ages = watchdog.sample([watch], ages)
     assert (watch.failure, [*ages.values()]) == (None, [0])

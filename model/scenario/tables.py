@@ -215,4 +215,6 @@ def require_name(path: KeyPath, raw: object) -> str:
 
 def is_text_character(character: str) -> bool:
     """Return whether a character may be in a line of prose, which has spaces of any width."""
-    return character.isprintable() or unicodedata.category(character) == "Zs"
+    is_space = unicodedata.category(character) == "Zs"
+    # The soft hyphen, and the joiners that Persian and emoji need. Direction controls stay out.
+    return character.isprintable() or is_space or character in "\u00ad\u200c\u200d"

@@ -956,8 +956,8 @@ def test_scenario_parser_accepts_or_rejects_arbitrary_json_without_crashing(data
         assert_one_line(error, "")
 
 
-@pytest.mark.parametrize("space", ["\u00a0", "\u202f", "\u3000"])
-def test_a_title_may_have_any_space(space):
+@pytest.mark.parametrize("space", ["\u00a0", "\u202f", "\u3000", "\u00ad", "\u200d"])
+def test_a_title_may_have_any_space_or_joiner(space):
     text = (BUNDLED / "figure-1a.toml").read_text().replace('title = "', f'title = "a{space}')
     scenario = parse_scenario(text, where="title.toml")
     assert scenario.title.startswith(f"a{space}")

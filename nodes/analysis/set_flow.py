@@ -21,9 +21,12 @@ MAX_CALL_DEPTH = 8
 Taints: TypeAlias = dict[str, int]  # by variable, or by ".attribute" of any object
 
 ORDERING = {"sorted", "min", "max"}  # with a key, ties reveal the order
+DISPLAYING = {"print", "debug", "info", "warning", "error"}
+FORMATTING = {"str", "repr", "ascii", "format"}
 ORDER_BLIND = (
-    {"set", "frozenset", "len", "sum", "any", "all", "bool", "isinstance", "type", "hash", "print"}
-    | {"choose", "broadcast", "send", "note", "debug", "info", "warning", "error"}
+    {"set", "frozenset", "len", "sum", "any", "all", "bool", "isinstance", "type", "hash"}
+    | {"choose", "broadcast", "send", "note"}
+    | DISPLAYING
     | {"issubset", "issuperset", "isdisjoint", "discard", "remove", "replace", "_replace"}
     | {"update", "difference_update", "intersection_update", "symmetric_difference_update"}
 )
@@ -60,6 +63,14 @@ def called_name(node: ast.AST) -> str:
     """Return "f" for a call `f(...)` or `x.f(...)`, and "" for any other syntax node."""
     function = getattr(node, "func", None)
     return getattr(function, "id", "") or getattr(function, "attr", "")
+
+
+def computes_values(node: ast.expr) -> bool:
+    """Return whether `node` is a comprehension whose values may tie, or round in a sum."""
+    if not isinstance(node, ast.GeneratorExp | ast.ListComp):
+        return False
+    is_count = isinstance(node.elt, ast.Constant | ast.Compare) or called_name(node.elt) == "len"
+    return not (is_count or isinstance(node.elt, ast.Name))
 
 
 def attributes_in(taints: Taints) -> Taints:
@@ -129,6 +140,7 @@ class Body:
         self.depth = depth
         # The highest taint returned so far, and the number of loops around the current statement.
         self.result = self.loops = 0
+        self.is_displayed = False  # whether the current expression is an argument of a log call
 
     def visit_all(self, nodes: Iterable[ast.AST]) -> list[int]:
         return [self.visit(node) for node in nodes]
@@ -158,6 +170,8 @@ class Body:
                 return max(self.visit_all([value, index])[0] - 1, 0)
             case ast.BinOp():
                 return self.visit_operator(node)
+            case ast.FormattedValue(value=value):
+                self.format(value, self.visit(value))
             case ast.BoolOp(values=values):
                 return max(self.visit_all(values))
             case ast.IfExp():
@@ -245,6 +259,8 @@ class Body:
     def visit_operator(self, node: ast.BinOp) -> int:
         """Return the taint of a binary operation. Only `+` and the set operators pass one on."""
         left, right = self.visit_all([node.left, node.right])
+        if isinstance(node.op, ast.Mod):
+            self.format(node.right, right)
         if not isinstance(node.op, SET_OPERATORS):
             return max(left, right) if isinstance(node.op, ast.Add) else 0
         # An operation on dict views, such as `a.keys() & b`, builds a new set.
@@ -280,7 +296,15 @@ class Body:
             or (name in ORDERING and "key" not in keywords)
             or (name in ("list", "tuple", "map", "filter") and is_order_blind)
         )
+        if name in ORDERING | {"sum"} and any(map(computes_values, node.args)):
+            is_blind = False
+        was_displayed = self.is_displayed
+        self.is_displayed |= name in DISPLAYING
         arguments = [self.visit(argument, is_blind) for argument in node.args]
+        self.is_displayed = was_displayed
+        if name in FORMATTING and name not in self.flow.by_name:
+            self.format(node, max([0, *arguments, *keywords.values()]))
+            return 0
         callees = self.flow.by_name.get(name, [])
         result = max((self.enter(callee, arguments, keywords) for callee in callees), default=0)
         if name in ("set", "frozenset") and not owner:
@@ -334,6 +358,11 @@ class Body:
         if taint == SET:
             self.flow.places.append((self.function, node.lineno))
         return max(taint - 1, 0)
+
+    def format(self, node: ast.expr, taint: int) -> None:
+        """Report a text that shows a set, at any depth, unless it only goes to a log."""
+        if taint and not self.is_displayed:
+            self.iterate(node, SET)
 
     def assign(self, target: ast.expr, taint: int) -> None:
         """Give an assignment's target this taint. Unpacking a set is reported as an iteration."""

@@ -29,6 +29,10 @@ CACHE = (
 )
 ENVIRON = "os.environ is used at {}; state kept there is not detected"
 INDIRECT = "a clock, randomness or I/O at {} may be called from C, which is not detected"
+HASH = (
+    "hash() is used at {}; its result for a string differs between processes, and only one is"
+    " checked; use zlib.crc32 or hashlib"
+)
 NO_SOURCE = "the source of {} is not available, so uses of {} were not inspected"
 RISKY_NAMES = {"set", "frozenset", "environ", "getenv", "putenv", "time", "random", "datetime"}
 
@@ -55,6 +59,7 @@ def find_holes(
         CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
         ENVIRON: [],
         INDIRECT: [],
+        HASH: [],
     }
     for function, line in SetFlow(functions, shared.scan.variables).ordered_uses():
         warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
@@ -63,6 +68,7 @@ def find_holes(
     for function in functions:
         for warning, line in external_uses(function, attributes, stubbed):
             places[warning].append(location(function.code, line))
+        places[HASH] += [location(function.code, line) for line in hash_uses(function)]
     if shared.is_harmless("os.environ"):
         del places[ENVIRON]
     yield from (text.format(format_places(where)) for text, where in places.items() if where)
@@ -134,6 +140,24 @@ def external_uses(
         # The hook sees a direct call. A function that is passed on may be called from C.
         elif is_hidden_call(value) or (is_external(value) and node not in called | assigned):
             yield INDIRECT, node.lineno
+
+
+def hash_uses(function: Function) -> Iterator[int]:
+    """Yield each line outside `__hash__` that uses the built-in `hash`, or calls `__hash__`."""
+    code = function.code
+    if "__hash__" in code.co_qualname.split("."):
+        return
+    local = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
+    scope = ({} if "hash" in local else {"hash": hash}) | function.scope()
+    nodes = [node for statement in function.body for node in ast.walk(statement)]
+    # `hash(key)` as a statement only tests that the key is hashable.
+    discarded = {getattr(node.value, "func", None) for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
+        if isinstance(node, ast.Name | ast.Attribute) and node not in discarded:
+            if resolve(node, scope, {}) is hash:
+                yield node.lineno
+        elif isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "__hash__":
+            yield node.lineno
 
 
 def resolve(

@@ -100,26 +100,16 @@ class SetView(frozenset[Any]):
         key = identity(self)
         # Mixed or other types may lack a total order, so they are sorted by their encodings.
         members.sort(key=None if kinds in ({int}, {str}) else identity)
-        usage = usage_in(sys._getframe(1))
+        usage = usage_in(sys._getframe(1), members)
         # The caller is an expression such as `sorted(members)`, so one order is enough.
-        if usage is Usage.AGGREGATE and all(map(is_totally_ordered, members)):
+        if usage is Usage.AGGREGATE:
             return iter(members)
         schedule.only_broadcasts &= usage is Usage.BROADCAST
         return schedule.iterate(key, members)
 
-
-def is_totally_ordered(value: Any) -> bool:
-    """Return whether `value` is safe as a set member that goes to `sorted`, `min` or `sum`.
-
-    Safe means that the result cannot depend on the set's iteration order. That holds for strings,
-    integers, bytes and tuples of safe values. It also holds for None and for objects without `<`,
-    which cannot be sorted in any order. Other values may tie in a sort (sets, a custom `__lt__`),
-    or round differently in a sum (floats).
-    """
-    kind: Any = type(value)
-    if kind.__lt__ is tuple.__lt__:
-        return all(map(is_totally_ordered, value))
-    return value is None or any(kind.__lt__ is vars(b)["__lt__"] for b in (str, int, bytes, object))
+    def __repr__(self) -> str:
+        # The inherited method does not call `__iter__` in every version of Python.
+        return f"frozenset({{{', '.join(map(repr, self))}}})" if self else "frozenset()"
 
 
 def deriving(name: str) -> Callable[..., Any]:

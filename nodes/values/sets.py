@@ -8,11 +8,11 @@ from copy import deepcopy
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.analysis.set_usage import Usage, usage_in
+from roamcheck.nodes.analysis.set_usage import Usage, is_only_displayed, usage_in
 from roamcheck.nodes.class_node import CURRENT, Effects
 
 from .freezing import SUBSTITUTES
-from .set_order import DERIVING_METHODS, is_totally_ordered
+from .set_order import DERIVING_METHODS
 
 MAX_PERMUTED = 4  # a larger set is iterated in each rotation, and reversed
 
@@ -44,7 +44,7 @@ class SetOrders:
         """
         kinds = {*map(type, members)}
         members.sort(key=None if kinds in ({int}, {str}) else self.effects.sort_key)
-        if caller is not None and self.unguarded(is_order_free, caller, members):
+        if caller is not None and self.unguarded(usage_in, caller, members) is Usage.AGGREGATE:
             return iter(members)
         # With the members in the key, a set that has changed gets a new order.
         key = id(source), *map(id, members)
@@ -76,16 +76,6 @@ class SetOrders:
                 raise RuntimeError("Set changed size during iteration")
 
 
-def is_order_free(caller: FrameType, members: list[Any]) -> bool:
-    """Return whether the caller passes the set directly to a function such as `sorted`.
-
-    A comprehension with calls does not qualify: in a class node they may have side effects.
-    """
-    return usage_in(caller, allows_calls=False) is Usage.AGGREGATE and all(
-        map(is_totally_ordered, members)
-    )
-
-
 def choice_set(base: Any) -> type:
     """Return a subclass of set or frozenset that iterates as the current call chooses."""
 
@@ -112,7 +102,13 @@ def choice_set(base: Any) -> type:
         return derive
 
     def text(self: Any) -> str:
-        inside = f"{{{', '.join(sorted(map(repr, base.__iter__(self))))}}}" if self else ""
+        """Show the members in the chosen order if a handler may keep the text; else sorted."""
+        orders = getattr(CURRENT.get(), "set_orders", None)
+        if orders is None or orders.unguarded(is_only_displayed, sys._getframe(1)):
+            parts = sorted(map(repr, base.__iter__(self)))
+        else:
+            parts = [*map(repr, members_of(self, None))]
+        inside = f"{{{', '.join(parts)}}}" if self else ""
         return inside if base is set and self else f"{base.__name__}({inside})"
 
     namespace: dict[str, Any] = {name: derived(getattr(base, name)) for name in DERIVING_METHODS}

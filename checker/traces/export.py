@@ -6,7 +6,6 @@ import re
 from collections import deque
 from dataclasses import fields, is_dataclass
 from enum import Enum
-from keyword import iskeyword
 from typing import Any
 
 from roamcheck.checker.storage.jsonlines import encode_line
@@ -268,13 +267,12 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
         clocks = itf_value({name: due for name, *due in value.clocks}, presenter)
         return itf_value(value.with_clocks(), presenter) | {"clocks": clocks}
     if is_dataclass(value) and not isinstance(value, type):
-        record = {
+        return {
             field.name: presenter.itf_field(value, field.name)
             or itf_value(getattr(value, field.name), presenter)
             for field in fields(value)
             if presenter.is_exported(value, field.name)
         }
-        return with_identifiers(record)
     if isinstance(value, tuple | list | deque):
         items = [itf_value(item, presenter) for item in value]
         return {"#tup": items} if hasattr(value, "_fields") else items
@@ -293,22 +291,7 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
             record[attribute] = plain[attribute]
         else:
             record[path] = text
-    return with_identifiers(record)
-
-
-def with_identifiers(record: dict[str, Any]) -> dict[str, Any]:
-    """Rename the fields that a named tuple cannot have, since itf-py reads a record into one."""
-    renamed = {}
-    for name, value in record.items():
-        field = name
-        if not name.isidentifier() or name.startswith("_") or iskeyword(name):
-            field = "_".join(re.findall(r"[A-Za-z0-9]+", name))
-            if not field.isidentifier():
-                field = f"field_{field}"
-            while iskeyword(field) or field in record or field in renamed:
-                field += "_"
-        renamed[field] = value
-    return renamed
+    return record
 
 
 def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:

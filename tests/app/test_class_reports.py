@@ -153,26 +153,12 @@ def test_exports_describe_messages(result, model, tmp_path, form):
     assert ("<ORDER>" in run.stdout) == (form == "shiviz")
 
 
-def test_itf_field_names_are_distinct_identifiers():
-    names = ["timer expiry", "timer_expiry", "_log", "log[-1]", "log[1]", "class", "_", "größe"]
-    assert [*export.with_identifiers(dict.fromkeys(names))] == [
-        "timer_expiry_",
-        "timer_expiry",
-        "log",
-        "log_1",
-        "log_1_",
-        "class_",
-        "field_",
-        "größe",
-    ]
-
-
 def test_itf_and_json_keep_the_data(result):
     trace = result["unsold"].trace
     states = json.loads(export.itf(trace))["states"]
     assert states[1]["client→store"] == [{"#map": [["item", "tea"]]}]
     assert states[2]["store"]["node"]["counts"] == {"#map": [["tea", {"#bigint": "1"}]]}
-    assert any(path.startswith("ledger_sold") for path in states[2]["store"]["node"])
+    assert any(path.startswith("ledger.sold") for path in states[2]["store"]["node"])
     record = export.step_records(trace)[1]
     assert (record["message"], record["description"]) == ("{'item': 'tea'}", "<ORDER> tea")
 

@@ -11,7 +11,13 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
+from roamcheck.checker.verdicts.verdict import (
+    RECURRENCE_KINDS,
+    Exploration,
+    Progress,
+    Reachable,
+    Violated,
+)
 from roamcheck.model.interface import Model
 
 from .handover import Handover, hand_over_by
@@ -81,6 +87,18 @@ def explore(
     return replace(phase.with_diagnosis(result), seconds=monotonic() - began)
 
 
+def with_renumbered_paths(result: Exploration, old: Model, new: Model) -> Exploration:
+    """Return a result of `old` with its paths as steps of `new`, which only has more steps."""
+    indices = {(step.action, step.arguments): index for index, step in enumerate(new.steps)}
+    verdicts = dict(result.verdicts)
+    for name, path in result.paths.items():
+        steps = (old.steps[index] for index in path.steps)
+        moved = replace(path, steps=tuple(indices[step.action, step.arguments] for step in steps))
+        is_witness = isinstance(verdicts[name], Reachable)
+        verdicts[name] = Reachable(moved) if is_witness else Violated(moved)
+    return replace(result, verdicts=verdicts)
+
+
 def needs_python(model: Model) -> bool:
     """Return whether the model has recurrence properties, which the kernels do not check."""
     return any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
@@ -96,7 +114,7 @@ class PythonPhase:
     search: MemoizedSearch | None = None
     partial: Exploration | None = None  # the result at the hand-over
     growth: str = ""  # describes the part of the state that keeps taking new values
-    is_skipped: bool = False  # it handed over before a rebuild, so `partial` has old step indices
+    is_skipped: bool = False  # it handed over before a rebuild, so `partial.unfired` is outdated
 
     def run(
         self, handover: Handover, observe: Callable[[Progress], None] | None
@@ -104,13 +122,14 @@ class PythonPhase:
         """Return the final result, or None to hand over.
 
         To hand over is to leave the model to the compiled engine; `handover` decides when. The
-        decision is kept in `hints.learned`, so that a rebuilt model skips this phase, unless it
-        found a path: that must be found again, because a rebuild renumbers the steps.
+        decision is kept in `hints.learned`, so that a rebuilt model skips this phase.
         """
         model, key = self.model, (PythonPhase, self.limits, self.reduce, task(self.model))
         learned = {} if model.hints.learned is None else model.hints.learned
         if key in learned:
-            (self.partial, self.growth, self.reduce), self.is_skipped = learned[key], True
+            old_model, partial, self.growth, self.reduce = learned[key]
+            self.partial = with_renumbered_paths(partial, old_model, model)
+            self.is_skipped = True
             return None
         search = self.search = resume_or_start(model, *self.limits)
         trial = ReductionTrial(handover, observe)
@@ -135,8 +154,7 @@ class PythonPhase:
         # The compiled engine starts from the initial states, so free the memory.
         search.ids.clear()
         search.states.clear()
-        if not result.paths:
-            learned[key] = result, self.growth, self.reduce
+        learned[key] = model, result, self.growth, self.reduce
         return None
 
     def schedule(self, search: MemoizedSearch, trial: ReductionTrial, handover: Handover) -> None:

@@ -1,8 +1,10 @@
 """A search that starts afresh keeps the counterexamples and witnesses found before."""
 
+from pathlib import Path
+
 import pytest
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Network, Node, Tell, check, load
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.memoized.partial_order import trial
@@ -99,3 +101,16 @@ def test_goal_that_an_unfinished_search_has_not_reached_is_unknown(options):
     result = check(payments(sometimes=[refunded]), max_states=5, **options)
     assert (result["refunded"].status, result.exit_code) == ("unknown", 3)
     assert result["refunded"].reason.startswith("not reached in the first 5 states")
+
+
+def test_kept_path_is_renumbered_for_a_model_with_more_steps():
+    system = load(Path(__file__).parents[3] / "examples" / "paxos.py")
+    learned = check(system).system
+    old = learned.with_model(lambda model: model)
+    doubled = {key: 2 * limit for key, limit in learned.branch_limits.items()}
+    new = learned.with_branch_limits(doubled).with_model(lambda model: model)
+    result = auto.explore(old, max_states=5_000)
+    before = result.paths["chosen"].steps
+    after = auto.with_renumbered_paths(result, old, new).paths["chosen"].steps
+    assert after != before
+    assert [str(new.steps[i]) for i in after] == [str(old.steps[i]) for i in before]

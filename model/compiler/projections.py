@@ -12,9 +12,10 @@ from dataclasses import dataclass, field, is_dataclass, replace
 from typing import Any
 
 from roamcheck.model.interface import Projection, Slot
-from roamcheck.nodes.analysis.bytecode import compares_variables
+from roamcheck.nodes.analysis.bytecode import compares_variables, globals_compared_by_identity
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
 from roamcheck.nodes.analysis.reachability import Scan
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import encode_tuple, identity
 from roamcheck.nodes.values.snapshot import ObjectLayer, is_snapshot, node_class
@@ -86,6 +87,21 @@ class PropertyReads:
         else:
             is_analyzed = len(self.by_parameter) == len(groups)
             self.needs_distinct_nodes = not is_analyzed and self.may_compare_nodes()
+        if self.needs_distinct_nodes:
+            self.reject_constant_nodes()
+
+    def reject_constant_nodes(self) -> None:
+        """Raise ModelError for `node is CONSTANT`, which is false for a node that was copied."""
+        kinds = {type(node) for nodes in self.compiler.initial_nodes for node in nodes.values()}
+        scan = Scan(is_harmless=lambda path: False)
+        scan.add("", (self.func,))
+        for code, namespace in scan.code.values():
+            for name in globals_compared_by_identity(code):
+                if type(namespace.get(name)) in kinds:
+                    raise ModelError(
+                        f"{code.co_name} uses `is` both between nodes and with {name}, but equal"
+                        f" nodes cannot be both distinct and one object; write == {name}"
+                    )
 
     def may_compare_nodes(self) -> bool:
         """Return whether any code that the function can reach may compare two nodes with `is`.

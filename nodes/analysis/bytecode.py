@@ -60,6 +60,15 @@ def returns_value(code: CodeType) -> bool:
     return False
 
 
+def globals_compared_by_identity(code: CodeType) -> Iterator[str]:
+    """Yield the globals that are loaded as an operand of `is` or `is not`."""
+    steps = [step for step in get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    for index, step in enumerate(steps):
+        if step.opname == "IS_OP":
+            operands = steps[index - 2 : index]
+            yield from (load.argval for load in operands if load.opname == "LOAD_GLOBAL")
+
+
 def compares_variables(code: CodeType) -> bool:
     """Return whether code may test if two values, neither a global or constant, are one object."""
     if not {"id", "is_", "is_not"}.isdisjoint(code.co_names):

@@ -169,3 +169,24 @@ def test_leads_to_refuses_names_that_may_mean_one_node():
 
     with pytest.raises(ModelError, match="is 'process' the same node as 'p'"):
         check(pair(Process, leads_to=[(waits, enters)]))
+
+
+@dataclass(frozen=True)
+class Entrant:
+    is_inside: bool = False
+
+    def receive(self, sender, message):
+        return INSIDE
+
+
+INSIDE = Entrant(True)
+
+
+def test_identity_between_nodes_and_with_a_constant_is_refused():
+    def mutex(net):
+        nodes = net.nodes.values()
+        return not any(p is not q and p is INSIDE and q is INSIDE for p in nodes for q in nodes)
+
+    nodes = {"a": Entrant(), "b": Entrant()}
+    with pytest.raises(ModelError, match="write == INSIDE"):
+        check(Network(nodes, moves=[Tell("a", 1), Tell("b", 1)], always=[mutex]))

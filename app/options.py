@@ -82,6 +82,7 @@ class CheckOptions(ConfigOptions, EnumerationOptions):
     max_states: int | None
     max_depth: int | None
     first: bool
+    strict: bool
     mutant: str | None
     counts: bool
     cost: bool

@@ -20,6 +20,7 @@ from .system import ExcludeFailure, ModelBuilder, System
 from .traces.replay import build_trace
 from .verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
 from .verdicts.stats import Stats
+from .verdicts.unreached import Caveat, Unreached
 from .verdicts.verdict import (
     LIVENESS_KINDS,
     NO_FAIR_EXECUTION,
@@ -68,7 +69,8 @@ def check_system(
         builder.merge_dict_orders(check.is_local)
     # The argument says why this engine or these options rule out symmetry; None if they do not.
     builder.allow_symmetry(option_obstacle(engine, options))
-    return check.run()
+    result = check.run()
+    return result.strict() if options.strict else result
 
 
 @dataclass
@@ -256,13 +258,18 @@ def make_result(
             required=system.is_required(name) or name in system.selected,
             bounds=stats.bounds if isinstance(verdict, Holds | Unreachable) else None,
         )
+    unreached: tuple[Unreached, ...] = ()
+    if model is not None and exploration is not None and exploration.complete:
+        unreached = tuple(builder.unreached(model, exploration))
+    vacuous = [Caveat(entry) for entry in unreached if entry.is_vacuous]
     return Result(
         system,
         engine,
         properties,
         stats=stats,
         model=model,
-        warnings=tuple(builder.warnings(model, exploration)),
+        warnings=(*vacuous, *builder.warnings(model, exploration)),
+        unreached=unreached,
         disagreements=tuple(disagreements),
         uncovered_guards=builder.uncovered_guards(),
     )

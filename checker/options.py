@@ -38,6 +38,7 @@ class EngineKeywords(TypedDict, total=False):
     conf: Mapping[str, str]
     partitions: int | None
     debug: bool
+    strict: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,7 @@ class EngineOptions:
     partitions: int | None = None  # of the state space on Spark
     debug: bool = False  # validate every step against its declared footprint
     warn_only: bool = False  # log instead of refusing where an option has no effect on this model
+    strict: bool = False  # a `holds` that is vacuous, or subject to a known hole, is unknown
 
     def validate(self, engine: str) -> None:
         """Raise UsageError for an invalid value, or an option that `engine` does not have."""
@@ -67,7 +69,7 @@ class EngineOptions:
             require_integer(name, getattr(self, name), 1)
         for name in ("max_depth", "max_memory"):
             require_integer(name, getattr(self, name), 0)
-        for name in ("first", "reduce", "resume", "debug"):
+        for name in ("first", "reduce", "resume", "debug", "strict"):
             require_choice(name, getattr(self, name), (True, False))
         if self.resume and self.checkpoint is None:
             raise UsageError("--resume needs a folder: name it with --checkpoint DIR")

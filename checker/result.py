@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Self, TypeAlias
 
@@ -19,6 +19,7 @@ from .traces.trace import Trace
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION, format_error, original
 from .verdicts.stats import Stats
+from .verdicts.unreached import Caveat, Unreached, unreached_lines
 from .verdicts.verdict import (
     Holds,
     HoldsWithin,
@@ -125,6 +126,9 @@ class PropertyResult:
                 return text
         return None
 
+    def doubted(self, why: str) -> PropertyResult:
+        return PropertyResult(Unknown(why), required=self.required)
+
     def cells(self) -> tuple[str, str, str]:
         """Return the verdict, the trace's length and the details, as a table shows them."""
         length = "" if self.trace is None else str(self.trace.length)
@@ -213,6 +217,8 @@ class Result:
     warnings: tuple[str, ...] = ()
     disagreements: tuple[str, ...] = ()  # counterexamples of an engine that failed to replay
     uncovered_guards: Mapping[str, list[str]] | None = None  # for `check --counts`
+    unreached: tuple[Unreached, ...] = ()  # known only after a complete search
+    doubt: str | None = None  # why nothing is said to hold; see `doubted`
 
     def __getitem__(self, key: PropertyName) -> PropertyResult:
         """Return the result for a property, given its name or function. Raises UsageError.
@@ -223,6 +229,8 @@ class Result:
         if name in self.properties:
             return self.properties[name]
         if name == NO_EXCEPTION:  # listed only when violated
+            if self.doubt is not None:
+                return PropertyResult(Unknown(self.doubt))
             if self.stats.complete:
                 return PropertyResult(Holds(), bounds=self.stats.bounds)
             return PropertyResult(HoldsWithin(self.stats.extent()))
@@ -273,6 +281,24 @@ class Result:
         """Whether the model was checked, and no required property is violated or undecided."""
         return self.exit_code is ExitCode.HOLDS and self.model is not None
 
+    def doubted(self, why: str) -> Result:
+        """Return the result with every `holds` made unknown. Traces are evidence, so they stay."""
+        properties = {
+            name: prop.doubted(why) if isinstance(prop.verdict, Holds) else prop
+            for name, prop in self.properties.items()
+        }
+        return replace(self, properties=properties, doubt=self.doubt or why)
+
+    def strict(self) -> Result:
+        """Return the result without any `holds` that is vacuous, or subject to a known hole."""
+        properties = {
+            name: prop.doubted(f"strict: {prop.reason}") if prop.ok and prop.reason else prop
+            for name, prop in self.properties.items()
+        }
+        result = replace(self, properties=properties)
+        caveat = next((text for text in self.warnings if isinstance(text, Caveat)), None)
+        return result if caveat is None else result.doubted(f"strict: {caveat}")
+
     def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         """Return the object that `--json` prints. `paths` says where the traces were saved."""
         return {
@@ -286,6 +312,7 @@ class Result:
             },
             "exception": None if self.failure is None else str(self.failure),
             "warnings": list(self.warnings),
+            "unreached": [asdict(entry) for entry in self.unreached],
         }
 
     # ---- assertions ------------------------------------------------------------------------------
@@ -374,7 +401,9 @@ class Result:
 
     def footer(self) -> list[str]:
         why = self.system.why_not_applicable()
-        return self.stats.summary() if why is None else [f"not applicable: {why}"]
+        if why is not None:
+            return [f"not applicable: {why}"]
+        return [*self.stats.summary(), *unreached_lines(self.unreached)]
 
     def __repr__(self) -> str:
         table = format_table(COLUMNS, self.rows())

@@ -24,6 +24,7 @@ from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 
 from .traces.trace import Presenter, TraceFiles
+from .verdicts.unreached import Unreached
 from .verdicts.verdict import Exploration, Verdict
 
 if TYPE_CHECKING:
@@ -235,7 +236,11 @@ class ModelBuilder(ABC):
 
     @abstractmethod
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
-        """Yield the reasons why a verdict may mean less than it seems to."""
+        """Yield the reasons why a verdict may mean less than it seems to; see `Caveat`."""
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        """Yield the code and the faults that a complete search did not exercise."""
+        return iter(())
 
     def measures(self) -> tuple[Measure, ...]:
         """Return the state metrics that a guided search maximizes."""

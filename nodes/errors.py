@@ -27,6 +27,10 @@ class ReplayMismatch(RoamcheckError):
         self.executed = executed  # the number of steps that did replay
 
 
+class RoamcheckWarning(UserWarning):
+    """In pytest: a verdict may mean less than it seems to."""
+
+
 class HandlerError(Exception):
     """Internal: a node's handler raised `error`. The checker turns this into a counterexample."""
 

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.errors import ModelError as ModelError
     from roamcheck.nodes.errors import ReplayMismatch as ReplayMismatch
     from roamcheck.nodes.errors import RoamcheckError as RoamcheckError
+    from roamcheck.nodes.errors import RoamcheckWarning as RoamcheckWarning
     from roamcheck.nodes.errors import UsageError as UsageError
     from roamcheck.nodes.interface import LATER as LATER
     from roamcheck.nodes.interface import Answer as Answer
@@ -94,6 +95,7 @@ _EXPORTS = {
         "ModelError",
         "ReplayMismatch",
         "RoamcheckError",
+        "RoamcheckWarning",
         "UsageError",
     ),
     "roamcheck.checker.system": ("System",),

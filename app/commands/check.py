@@ -44,9 +44,18 @@ from .papers.enumerate import (
 )
 from .results import Reporter
 
-SINGLE_MODEL_OPTIONS = ("checkpoint", "max_memory", "debug", "counts", "cost", "first", "given")
+SINGLE_MODEL_OPTIONS = (
+    "checkpoint",
+    "max_memory",
+    "debug",
+    "counts",
+    "cost",
+    "first",
+    "given",
+    "strict",
+)
 HELP_SECTIONS = {
-    "Model": "--set --property --world --losses",
+    "Model": "--set --property --world --losses --strict",
     "Output": "--tell --open --traces --json --counts --help",
     "Search limits": "--first --max-states --max-depth --max-memory --checkpoint --resume",
     "Engine": "--engine --workers --no-reduction --fingerprint-bits --debug",
@@ -139,6 +148,11 @@ class CheckCommand(click.Command):
     help="Stop at depth N; a partial search proves nothing.",
 )
 @click.option("--first", is_flag=True, help="Stop at the first violation.")
+@click.option(
+    "--strict",
+    is_flag=True,
+    help="Exit 3 instead of 0 if a result is vacuous, or a warning says that it may be wrong.",
+)
 @trace_options
 @click.option(
     "--open", "opens", is_flag=True, help="Open the printed counterexample in the browser."
@@ -253,6 +267,7 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
         conf=parse_assignments(options["conf"], "--conf"),
         partitions=options["partitions"],
         debug=options["debug"],
+        strict=options["strict"],
         warn_only=True,
     )
     engine_options.validate(options["engine"])

@@ -13,6 +13,7 @@ from itertools import count
 from pathlib import Path
 from types import FrameType
 from typing import NoReturn, Self, TypeVar
+from warnings import warn_explicit
 
 import pytest
 
@@ -24,12 +25,13 @@ from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.storage.manifests import NewerVersionError
 from roamcheck.checker.system import System
+from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.replay import enabled_steps
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
-from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, UsageError
+from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
 from .engines import EngineChoice, cached_result
 from .names import SAMPLED, TRACE
@@ -60,7 +62,13 @@ class ModelAssertions:
     @cached_property
     def result(self) -> Result:
         """The result, computed on first use. Bad input fails the test."""
-        return call_or_fail(self._item, cached_result, self._item.config, self.system, self._engine)
+        item = self._item
+        result = call_or_fail(item, cached_result, item.config, self.system, self._engine)
+        line = current_line(item) or (item.location[1] or 0) + 1
+        for warning in result.warnings:
+            text = escape_controls(f"{self.system.name}: {warning}")
+            warn_explicit(text, RoamcheckWarning, str(item.path), line)
+        return result
 
     @property
     def verdicts(self) -> Mapping[str, Verdict]:
@@ -268,14 +276,18 @@ def call_or_fail(item: pytest.Item, function: Callable[..., T], *arguments: obje
     fail(item, message)
 
 
-def fail(item: pytest.Item, message: str) -> NoReturn:
-    """Fail the test with `message` and the test's current line, without a traceback."""
-    __tracebackhide__ = True
-    # Find the innermost caller in the test's file. There is none for a marker or a scenario file.
+def current_line(item: pytest.Item) -> int | None:
+    """Return the line that runs in the test's file. A marker or a scenario file has none."""
     frame: FrameType | None = sys._getframe()
     while frame is not None and Path(frame.f_code.co_filename) != item.path:
         frame = frame.f_back
-    if frame is not None:
+    return None if frame is None else frame.f_lineno
+
+
+def fail(item: pytest.Item, message: str) -> NoReturn:
+    """Fail the test with `message` and the test's current line, without a traceback."""
+    __tracebackhide__ = True
+    if (line := current_line(item)) is not None:
         file = os.path.relpath(item.path, item.config.invocation_params.dir)
-        message = f"{file}:{frame.f_lineno}: {message}"
+        message = f"{file}:{line}: {message}"
     pytest.fail(message, pytrace=False)

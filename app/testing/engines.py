@@ -28,6 +28,7 @@ ENGINES_BY_FLAG = {
     "--roamcheck-examples": ("search",),
     "--roamcheck-seed": ("search",),
     "--roamcheck-max-states": ("tabled", "reference", "spark"),
+    "--roamcheck-strict": ("tabled", "reference", "spark"),
     "--roamcheck-debug": ("tabled",),
 }
 
@@ -40,6 +41,7 @@ class EngineChoice:
     max_states: int | None = None
     debug: bool | None = None
     reduce: bool = True
+    strict: bool | None = None
 
 
 def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
@@ -61,8 +63,6 @@ def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -
         raise KeyboardInterrupt
     if result.disagreements:  # counterexamples that failed to replay
         raise ReplayMismatch("; ".join(result.disagreements))
-    for warning in result.warnings:
-        LOG.warning("warning: %s: %s", system.name, warning)
     if is_cacheable:
         results[key] = result
         if len(results) > MAX_CACHED:
@@ -79,8 +79,9 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     if engine == "search":
-        if choice.max_states is not None:
-            warn("roamcheck: max_states has no effect with engine='search'", stacklevel=2)
+        for name, value in (("max_states", choice.max_states), ("strict", choice.strict)):
+            if value:
+                warn(f"roamcheck: {name} has no effect with engine='search'", stacklevel=2)
         examples = defaults.roamcheck_examples or SamplingOptions().examples
         return api.search(system, examples=examples, seed=defaults.roamcheck_seed or 0)
     max_states = defaults.roamcheck_max_states if choice.max_states is None else choice.max_states
@@ -90,8 +91,9 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     debug = engine == "tabled" and (
         defaults.roamcheck_debug if choice.debug is None else choice.debug
     )
+    strict = defaults.roamcheck_strict if choice.strict is None else choice.strict
     options = EngineOptions(
-        max_states=max_states, reduce=choice.reduce, debug=debug, warn_only=True
+        max_states=max_states, reduce=choice.reduce, debug=debug, strict=strict, warn_only=True
     )
     return check_system(system, engine, options)
 

@@ -65,6 +65,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="Stop after N states; an assertion about an undecided property fails.",
     )
     group.addoption(
+        "--roamcheck-strict",
+        action="store_true",
+        help="Fail holds() if a result is vacuous, or a warning says that it may be wrong.",
+    )
+    group.addoption(
         "--roamcheck-debug",
         action="store_true",
         help="Validate each step against its declared footprint (tabled engine; slow).",
@@ -92,7 +97,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker, and make the trace folder absolute before xdist workers start."""
     text = (
         "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
-        " world, assumptions, losses, repeats, properties,"
+        " world, assumptions, losses, repeats, properties, strict,"
     )
     config.addinivalue_line(
         "markers", f"roamcheck(...): {text} holds, violated, within, engine, max_states, debug"

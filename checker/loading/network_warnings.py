@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.checker.liveness.properties import LIVENESS
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
@@ -37,21 +38,21 @@ def network_warnings(
     if model is not None and exploration is not None and exploration.complete:
         yield from coverage_warnings(model, exploration)
     if compiler is not None:
-        yield from compiler.handler_warnings()
+        yield from map(Caveat, compiler.handler_warnings())
     if lowering is not None:
         yield from lowering.cost_notes()
         # These warn of missed violations, which is moot if every property has a trace.
         if not verdicts or not all(map(path_of, verdicts.values())):
-            yield from lowering.warnings()
+            yield from map(Caveat, lowering.warnings())
     if compiler is not None and holding:
         for name, scope in partially_applied_properties(compiler):
             if name in holding:
-                yield f"{name} was {scope}: a parameter named after a node is that node"
+                yield Caveat(f"{name} was {scope}: a parameter named after a node is that node")
         if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
-            yield 'overlapping reconnects were not explored; use transport="tcp"'
+            yield Caveat('overlapping reconnects were not explored; use transport="tcp"')
         # One example is enough.
         for node, peer in islice(compiler.deferred_timers.items(), 1):
-            yield (
+            yield Caveat(
                 f"the timer of {node} for {peer} fired only while no message was in flight"
                 " between them; Network(early=N) allows N premature timeouts, and an explicit"
                 " Network(early=0) silences this warning"
@@ -75,7 +76,7 @@ def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
             and not (step.action == "act" and exploration.steps_by_action["act"])
         ):
             call = ", ".join(f"{name}={value}" for name, value in arguments.items())
-            yield f"the move {step.action}({call}) never happens: it is enabled in no state"
+            yield Caveat(f"the move {step.action}({call}) never happens: it is enabled in no state")
     for prop in model.properties:
         verdict = exploration.verdicts[prop.name]
         if isinstance(verdict, Holds) and verdict.but is not None:

@@ -45,6 +45,7 @@ VALUES = {
     "conf": {"a": "b"},
     "partitions": 3,
     "debug": True,
+    "strict": True,
     "strategy": "random",
     "examples": 7,
     "steps": 2,
@@ -78,6 +79,7 @@ REACHES = {
     ("progress", "check"): ENGINE,
     ("progress", "search"): SAMPLER,
     "checkpoint": ENGINE,
+    "strict": "roamcheck.checker.check.Check",
     "resume": "roamcheck.checker.engines.compiled.storage.checkpoint.Checkpoint",
     "seconds": SAMPLER,
     "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
@@ -161,7 +163,7 @@ def test_pytest_fixture_refuses_unsupported_keyword_arguments(roamcheck, kind):
             roamcheck(MODELS[kind], **{name: VALUES[name]})
 
 
-@pytest.mark.parametrize("name", ["max_states", "debug"])
+@pytest.mark.parametrize("name", ["max_states", "debug", "strict"])
 def test_pytest_fixture_warns_about_keywords_that_random_search_ignores(item, kind, name):
     claim = fixture.Checker(item)(MODELS[kind], engine="search", **{name: VALUES[name]})
     with pytest.warns(UserWarning, match=f"{name} has no effect"):
@@ -174,6 +176,7 @@ FLAGS = {  # an example, the engine that applies it and where it arrives, and an
     "--roamcheck-examples": (7, "search", SAMPLER, "tabled"),
     "--roamcheck-seed": (5, "search", REACHES["targets"], "tabled"),
     "--roamcheck-max-states": (3, "tabled", ENGINE, "search"),
+    "--roamcheck-strict": (True, "tabled", REACHES["strict"], "search"),
     "--roamcheck-debug": (True, "tabled", ENGINE, "search"),
 }
 
@@ -208,6 +211,7 @@ def test_pytest_flag_is_applied_or_warned_about(item, monkeypatch, kind, flag):
 def test_warnings_of_a_passing_test_are_shown():
     Path("test_a.py").write_text('def test_a(roamcheck): roamcheck("peers-b", max_states=5).result')
     command = [sys.executable, "-m", "pytest", "-Werror", "--roamcheck-seed=0"]
+    command += ["-Wdefault::roamcheck.RoamcheckWarning"]
     done = subprocess.run(command, capture_output=True, text=True, check=True)
     assert "--roamcheck-seed has no effect" in done.stdout
     assert "filter f7 is matched by none" in done.stdout

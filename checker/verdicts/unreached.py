@@ -1,0 +1,48 @@
+"""What a complete search never reached, and the warnings that `--strict` does not let pass."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+MAX_SHOWN = 8  # JSON lists all
+
+
+class Caveat(str):
+    """A warning that a `holds` may be vacuous or wrong. Other warnings only inform."""
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Unreached:
+    """Lines that never ran, a handler that a bound always cut off, or a fault without effect."""
+
+    kind: Literal["lines", "cut-off", "fault"]
+    text: str
+    file: str | None = None
+    line: int | None = None
+    last_line: int | None = None
+
+    @property
+    def is_vacuous(self) -> bool:
+        """Whether the check tested less than the model asks for. Correct code has dead lines."""
+        return self.kind != "lines"
+
+    def __str__(self) -> str:
+        if self.file is None:
+            return self.text
+        span = "" if self.last_line in (None, self.line) else f"-{self.last_line}"
+        return f"{self.file}:{self.line}{span}: {self.text}"
+
+
+def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:
+    """Yield a short list for the report, with the most serious entries first."""
+    if not unreached:
+        return
+    yield "unreached:"
+    for entry in sorted(unreached, key=lambda entry: not entry.is_vacuous)[:MAX_SHOWN]:
+        yield f"  {entry}"
+    if len(unreached) > MAX_SHOWN:
+        yield f"  and {len(unreached) - MAX_SHOWN} more; --json lists all"

@@ -382,9 +382,11 @@ class StepExecution:
     def start(self, nodes: Sequence[str]) -> list[StepExecution]:
         """Call `start` on each node. No synchronous message reaches a node before it starts."""
         branches = [self]
+        reached: set[str] = set()
         for done, name in enumerate(nodes, 1):
             # Hold back synchronous messages while they could reach a node that has yet to start.
-            reached = self.layout.synchronous_closure(*nodes[:done])
+            if name not in reached:
+                reached.update(self.layout.synchronous_closure(name))
             settle = not any(
                 v in reached and self.layout.has_handler(v, "start") for v in nodes[done:]
             )

@@ -45,6 +45,7 @@ from .hints import ReductionHints
 from .layout import BUDGET, Accesses, has_tag, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
+from .start_orders import StartOrders
 from .steps import (
     CHANGES_CLASS,
     DISTINCT_MESSAGES,
@@ -85,6 +86,7 @@ class NetworkCompiler(NetworkLayout):
         self.objects = objects
         super().__init__(net, has_dialling, RESETS in branch_limits)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
+        self.has_sampled_starts = False  # see `StartOrders.is_sampled`
         # The effects of each action, by its input. They survive a rebuild that only adds steps.
         self.effect_cache: EffectCache = {}
         self.factory = StepFactory(
@@ -360,42 +362,57 @@ class NetworkCompiler(NetworkLayout):
         return both_spend and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
 
     def initial_states(self) -> Iterator[tuple[Value, ...]]:
-        """Yield the initial states.
+        """Yield each state that calling `start` on all nodes, in any order, can produce.
 
-        Stored traces number them, so those that differ only in their origin come last.
+        Stored traces number them. So those of the listed order come first, and among these, the
+        ones that differ only in their origin come last.
 
         The origin is the slot that records which initial nodes a restart returns to.
         """
+        configurations = [StartOrders(self, slots) for slots in self.states_before_start()]
         seen = set()
         repeats = []
-        for state in self.started_states():
-            key = identity(without_origin(state))
-            if key in seen:
-                repeats.append(state)
-            else:
-                seen.add(key)
-                yield state
-        yield from repeats
-
-    def started_states(self) -> Iterator[tuple[Value, ...]]:
-        """Yield each state that calling `start` on all nodes can produce."""
-        for slots in self.states_before_start():
-            branches = self.begin_step(slots).start([*self.nodes])
-            if not branches:
+        reordered = []
+        for orders in configurations:
+            listed = [*map(self.started_state, orders.run(()))]
+            others = [*map(self.started_state, orders.other_branches())]
+            if not listed and not others:
                 raise ModelError(
                     "start() sends over an at_once link to a node that returns LATER, so the"
                     " network cannot start; accept the message, or use an ordinary link"
                 )
-            for outcome in map(StepExecution.outcome, branches):
-                if outcome.error is not None:
-                    raise outcome.error
-                # No engine is involved yet, so apply the appends, such as sent messages, here.
-                yield tuple(
-                    spec.append(outcome.values[name], tuple(outcome.appended[name]))
-                    if name in outcome.appended
-                    else outcome.values[name]
-                    for name, spec in zip(self.names, self.slot_specs(), strict=True)
-                )
+            self.has_sampled_starts |= orders.is_sampled
+            reordered += others
+            for state in listed:
+                key = identity(without_origin(state))
+                if key in seen:
+                    repeats.append(state)
+                else:
+                    seen.add(key)
+                    yield state
+        yield from repeats
+        yield from reordered
+
+    def started_state(self, branch: StepExecution) -> tuple[Value, ...]:
+        """Return the state after a branch in which all nodes have started."""
+        outcome = branch.outcome()
+        if outcome.error is not None:
+            raise outcome.error
+        # No engine is involved yet, so apply the appends, such as sent messages, here.
+        return tuple(
+            spec.append(outcome.values[name], tuple(outcome.appended[name]))
+            if name in outcome.appended
+            else outcome.values[name]
+            for name, spec in zip(self.names, self.slot_specs(), strict=True)
+        )
+
+    def handler_warnings(self) -> Iterator[str]:
+        yield from super().handler_warnings()
+        if self.has_sampled_starts:
+            yield (
+                "only some of the orders in which the nodes can start were tried, and a monitor or"
+                " an at_once link can tell them apart; let fewer nodes send in start()"
+            )
 
     def seems_idle(self, slot: int, value: Value) -> bool:
         """Return whether a slot has no pending work. This only guides the reduction."""

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterator, Mapping
 from functools import partial
 
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.layout import Accesses, NodeLayout, SlotName
+from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Change, Network
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.values.identity import identity
 
 from .base import Fault, at_most, used_up
 
@@ -56,11 +59,28 @@ def cut_accesses(layout: NodeLayout, a: str, b: str) -> Accesses:
 
 
 def cut_outcomes(
-    layout: NodeLayout, a: str, b: str, slots: SlotValues
+    layout: NetworkLayout, a: str, b: str, slots: SlotValues
 ) -> Iterator[Outcome | Disabled]:
     """Yield the outcomes of a failure of the link between two nodes."""
     execution = layout.begin_step(slots)
-    if execution.is_live(a, b) and execution.is_live(b, a):
-        yield from (after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)])))
-    else:
+    if not (execution.is_live(a, b) and execution.is_live(b, a)):
         yield Disabled(f"the link between {a} and {b} is up")
+        return
+    outcomes = [after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)]))]
+    yield from outcomes
+    # If both ends notice in this step, a monitor or an `at_once` receiver can tell which is first.
+    if layout.net.world == "ideal" and (layout.observers or layout.policy.synchronous):
+        known = {*map(effect_key, outcomes)}
+        try:
+            for after in layout.begin_step(slots).apply_change(Change(cuts=[(b, a)])):
+                if effect_key(outcome := after.outcome()) not in known:
+                    yield outcome
+        except HandlerError as error:  # the first order is still possible
+            yield Outcome(slots, {}, error=error)
+
+
+def effect_key(outcome: Outcome) -> Hashable:
+    """Return a key that two outcomes share only if they have the same effect."""
+    values = frozenset((slot, identity(value)) for slot, value in outcome.values.items())
+    appended = frozenset((slot, identity((*items,))) for slot, items in outcome.appended.items())
+    return values, appended, outcome.error

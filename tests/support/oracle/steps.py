@@ -132,7 +132,8 @@ def start(world):
         for pair in permutations(link):
             world["linked", *pair], world["live", *pair] = True, (0,)
     world.update({("node", name): node for name, node in network.nodes.items()})
-    for name in network.nodes:
+    orders = [*permutations(network.nodes)] if network.at_once else [network.nodes]
+    for name in world.choose(orders):
         world.call(name, "start")
 
 

@@ -48,8 +48,9 @@ class LinkWorld(World):
     def disconnect(self, a, b):
         self.end(a, b)
         if self.network.world == "ideal":
-            self.notice(a, b)
-            self.notice(b, a)
+            first, second = self.choose([(a, b), (b, a)]) if self.network.at_once else (a, b)
+            self.notice(first, second)
+            self.notice(second, first)
 
     def leave(self, who, other, is_graceful):
         require(self["live", who, other])

@@ -8,20 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable
 from copy import copy
-from dataclasses import dataclass, field, is_dataclass, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from roamcheck.model.interface import Projection, Slot
-from roamcheck.nodes.analysis.bytecode import compares_variables, globals_compared_by_identity
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
-from roamcheck.nodes.analysis.reachability import Scan
-from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import encode_tuple, identity
 from roamcheck.nodes.values.snapshot import ObjectLayer, is_snapshot, node_class
 
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
+from .node_copies import NodeIdentity, is_record
 
 
 @dataclass(frozen=True)
@@ -54,7 +52,8 @@ class NodeProjection:
             return lambda node: self.objects.projected_key(node, fields)
         # The whole node is the key if its reads are unknown, or if the property compares nodes that
         # cannot be copied to make them distinct objects.
-        if fields is None or (self.reads.compares_nodes and not is_record(sample)):
+        can_copy = is_record(sample) and copy(sample) is not sample
+        if fields is None or (self.reads.compares_nodes and not can_copy):
             return identity
         get_fields = field_getter(fields, type(sample))
         return lambda node: encode_tuple(get_fields(node))
@@ -64,12 +63,15 @@ class PropertyReads:
     """What one property function reads, for any choice of nodes."""
 
     def __init__(
-        self, compiler: NetworkCompiler, func: Callable[..., Any], parameters: Collection[str]
+        self,
+        compiler: NetworkCompiler,
+        func: Callable[..., Any],
+        parameters: Collection[str],
+        label: str,
     ) -> None:
         """Analyze which node attributes `func` reads through each of its `parameters`.
 
-        `by_parameter` omits those for which the analysis fails. `needs_distinct_nodes` is set if
-        the function may compare node objects.
+        `by_parameter` omits those for which the analysis fails. `label` names it in errors.
         """
         self.compiler = compiler
         self.func = func
@@ -81,49 +83,31 @@ class PropertyReads:
             for name, group in groups.items()
             if (reads := node_reads(func, group)) is not None
         }
-        net = self.by_parameter.get("net")
-        if net is not None:
-            self.needs_distinct_nodes = net.reads.compares_nodes
-        else:
-            is_analyzed = len(self.by_parameter) == len(groups)
-            self.needs_distinct_nodes = not is_analyzed and self.may_compare_nodes()
-        if self.needs_distinct_nodes:
-            self.reject_constant_nodes()
+        self.is_analyzed = len(self.by_parameter) == len(groups)
+        self.identity = self.find_identity(label)
 
-    def reject_constant_nodes(self) -> None:
-        """Raise ModelError for `node is CONSTANT`, which is false for a node that was copied."""
-        kinds = {type(node) for nodes in self.compiler.initial_nodes for node in nodes.values()}
-        scan = Scan(is_harmless=lambda path: False)
-        scan.add("", (self.func,))
-        for code, namespace in scan.code.values():
-            for name in globals_compared_by_identity(code):
-                if type(namespace.get(name)) in kinds:
-                    raise ModelError(
-                        f"{code.co_name} uses `is` both between nodes and with {name}, but equal"
-                        f" nodes cannot be both distinct and one object; write == {name}"
-                    )
-
-    def may_compare_nodes(self) -> bool:
-        """Return whether any code that the function can reach may compare two nodes with `is`.
-
-        Copying the nodes regardless would break a comparison with a constant, `node is IDLE`.
-        """
-        frozen = [
-            node
-            for nodes in self.compiler.initial_nodes
-            for node in nodes.values()
-            if not is_snapshot(node)
-        ]
+    def find_identity(self, label: str) -> NodeIdentity | None:
+        """Return what gives `is` its meaning, or None if the function cannot apply it to a node."""
+        initial = [node for nodes in self.compiler.initial_nodes for node in nodes.values()]
+        frozen = [node for node in initial if is_record(node) and not is_snapshot(node)]
         if not frozen:  # each class node is an object of its own
-            return False
-        scan = Scan(is_harmless=lambda path: False)
-        scan.add("", (self.func, *dict.fromkeys(map(type, frozen))))
-        # The generated `__eq__` of a dataclass uses `is`, but its result depends only on fields.
-        return any(
-            compares_variables(code)
-            for code, _ in scan.code.values()
-            if not code.co_qualname.startswith("__create_fn__")
+            return None
+        kinds: set[Any] = set(map(type, frozen))
+        all_reads = [projection.reads for projection in self.by_parameter.values()]
+        is_recognized = self.is_analyzed and all(
+            fields_behind(reads.attributes, kind) is not None
+            for reads in all_reads
+            for kind in kinds
         )
+        if is_recognized:  # then a node is compared with nothing but another node
+            compares_nodes = any(reads.compares_nodes for reads in all_reads)
+            return NodeIdentity(label) if compares_nodes else None
+        identity = NodeIdentity(
+            label,
+            roots=(self.func, *map(node_class, initial), *frozen),
+            has_default_eq=any(kind.__eq__ is object.__eq__ for kind in kinds),
+        )
+        return identity if identity.is_needed else None
 
     def projections(self, slots: dict[str, Slot]) -> dict[Slot, Projection | None] | None:
         """Return, by slot, a function that extracts the part of its value that the property reads.
@@ -161,32 +145,3 @@ class PropertyReads:
             ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
             projections |= {compiler.slot[name]: None for name in (*ended, *compiler.channels)}
         return projections
-
-
-def is_record(node: Any) -> bool:
-    """Return whether `copy` gives another object with the same fields."""
-    return (is_dataclass(node) or isinstance(node, tuple)) and copy(node) is not node
-
-
-class DistinctNodes:
-    """A view of a state in which no two names share a node object, so `a is b` compares names.
-
-    Whether equal frozen nodes are one object is not part of the state, and no key could tell.
-    """
-
-    def __init__(self, values: Any, node_count: int) -> None:
-        """The first `node_count` slots hold nodes. A slot is read only when it is asked for."""
-        self.values = values
-        self.node_count = node_count
-        self.shown = dict[Slot, NodeState]()
-
-    def __getitem__(self, slot: Slot) -> Any:
-        if slot >= self.node_count:
-            return self.values[slot]
-        if slot not in self.shown:
-            state = self.values[slot]
-            is_shared = any(other.node is state.node for other in self.shown.values())
-            if is_shared and is_record(state.node):
-                state = replace(state, node=copy(state.node))
-            self.shown[slot] = state
-        return self.shown[slot]

@@ -20,14 +20,15 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
 from roamcheck.nodes.analysis.bytecode import returns_value
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.snapshot import node_class, unpack
+from roamcheck.nodes.values.snapshot import PropertyCall, node_class, unpack
 from roamcheck.nodes.violation import Violation
 
 from .bounds import OUTSIDE_CONSTRAINT
 from .channels import payload
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
-from .projections import DistinctNodes, PropertyReads
+from .node_copies import NodeIdentity, Show
+from .projections import PropertyReads
 from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
@@ -195,7 +196,10 @@ def instantiate(
     candidates = {
         name: dict.fromkeys([*nodes_of_class(compiler, kind), *changing]) for name, kind in params
     }
-    analyses = [PropertyReads(compiler, func, required_parameters(func)) for func in funcs]
+    analyses = [
+        PropertyReads(compiler, func, required_parameters(func), function_label(func))
+        for func in funcs
+    ]
     for names in product(*candidates.values()):
         chosen = dict(zip(candidates, names, strict=True))
         classes = [(chosen[name], kind) for name, kind in params]
@@ -285,20 +289,20 @@ def make_predicate(
     func = reads.func
     is_goal = property_kind is PropertyKind.REACHABILITY
     bindings = {name: chosen.get(name, name) for name in reads.parameters}
+    call: PropertyCall = partial(call_property, func, property_kind)
+    if reads.identity is not None:
+        call = partial(call_on_copies, call, reads.identity, bindings)
     # Takes the arguments by name, and gives the function live copies of mutable nodes.
-    call = compiler.objects.adapt_property(func, partial(call_property, func, property_kind))
+    call = compiler.objects.adapt_property(func, call)
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
 
     takes_net = "net" in bindings
-    node_count = len(compiler.nodes) if takes_net else len(slots)
 
     def bind(values: tuple[Any, ...]) -> dict[str, Any]:
-        # If the function compares node objects, no two names may share one.
-        state: Any = DistinctNodes(values, node_count) if reads.needs_distinct_nodes else values
         if not takes_net:
-            return {name: state[index].node for index, name in enumerate(slots)}
-        nodes = {name: state[slot].node for name, slot in slots.items()}
-        return {**nodes, "net": LazyNet.from_state(compiler, state)}
+            return {name: values[index].node for index, name in enumerate(slots)}
+        nodes = {name: values[slot].node for name, slot in slots.items()}
+        return {**nodes, "net": LazyNet.from_state(compiler, values)}
 
     def check(values: tuple[Any, ...]) -> Violation | None:
         arguments = bind(values)
@@ -312,6 +316,24 @@ def make_predicate(
         # A goal is marked by a violation, so its predicate fails where the function holds.
         test=lambda values: (call(bind(values)) is True) == is_goal,
     )
+
+
+def call_on_copies(
+    call: PropertyCall, identity: NodeIdentity, bindings: dict[str, str], arguments: dict[str, Any]
+) -> bool | str:
+    """Call a property that may apply `is` to frozen nodes. `bindings` has each parameter's node."""
+
+    def call_showing(show: Show) -> bool | str:
+        return call(
+            {
+                name: LazyNet.from_state(value.compiler, value.values, show)
+                if name == "net"
+                else show(bindings[name], value)
+                for name, value in arguments.items()
+            }
+        )
+
+    return identity.evaluate(call_showing)
 
 
 def call_property(
@@ -395,16 +417,20 @@ class LazyNet(Net):
     `interruption` keeps that exception, so that the caller can raise it again.
     """
 
-    __slots__ = ("compiler", "interruption", "values")
+    __slots__ = ("compiler", "interruption", "show", "values")
     interruption: Exception | None
     compiler: NetworkCompiler
     values: Sequence[Any]
+    show: Show | None  # replaces frozen nodes by copies
 
     @classmethod
-    def from_state(cls, compiler: NetworkCompiler, values: Sequence[Any]) -> LazyNet:
+    def from_state(
+        cls, compiler: NetworkCompiler, values: Sequence[Any], show: Show | None = None
+    ) -> LazyNet:
         net = object.__new__(cls)
         object.__setattr__(net, "compiler", compiler)
         object.__setattr__(net, "values", values)
+        object.__setattr__(net, "show", show)
         object.__setattr__(net, "interruption", None)
         return net
 
@@ -416,6 +442,8 @@ class LazyNet(Net):
         except Exception as error:
             object.__setattr__(self, "interruption", error)
             raise
+        if name == "nodes" and self.show is not None:
+            value = {key: self.show(key, node) for key, node in value.items()}
         object.__setattr__(self, name, value)
         return value
 

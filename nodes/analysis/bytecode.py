@@ -10,8 +10,6 @@ from types import CodeType
 LOAD_GLOBAL = opmap["LOAD_GLOBAL"]
 OTHER_GLOBAL_OPCODES = {opmap[name] for name in ("STORE_GLOBAL", "DELETE_GLOBAL", "LOAD_NAME")}
 CONSTANT_LOADS = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
-FIXED_LOADS = (*CONSTANT_LOADS, "LOAD_GLOBAL")
-VARIABLE_LOADS = ("LOAD_FAST", "LOAD_FAST_BORROW", "LOAD_DEREF")
 
 
 def nested_code(code: CodeType) -> Iterator[CodeType]:
@@ -57,32 +55,6 @@ def returns_value(code: CodeType) -> bool:
             continue
         if not is_none:
             return True
-    return False
-
-
-def globals_compared_by_identity(code: CodeType) -> Iterator[str]:
-    """Yield the globals that are loaded as an operand of `is` or `is not`."""
-    steps = [step for step in get_instructions(code) if step.opname != "EXTENDED_ARG"]
-    for index, step in enumerate(steps):
-        if step.opname == "IS_OP":
-            operands = steps[index - 2 : index]
-            yield from (load.argval for load in operands if load.opname == "LOAD_GLOBAL")
-
-
-def compares_variables(code: CodeType) -> bool:
-    """Return whether code may test if two values, neither a global or constant, are one object."""
-    if not {"id", "is_", "is_not"}.isdisjoint(code.co_names):
-        return True
-    # Without the attribute loads, `Phase.IDLE` looks like the global that it belongs to.
-    names = [
-        s.opname for s in get_instructions(code) if s.opname not in ("LOAD_ATTR", "EXTENDED_ARG")
-    ]
-    for index, name in enumerate(names):
-        if name == "IS_OP":
-            left, right = names[index - 2 : index]
-            is_fixed = right in FIXED_LOADS or (left in FIXED_LOADS and right in VARIABLE_LOADS)
-            if not is_fixed:
-                return True
     return False
 
 

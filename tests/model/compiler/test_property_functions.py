@@ -1,6 +1,9 @@
 """What a property function sees of the nodes, and what its result means."""
 
 from dataclasses import dataclass
+from functools import partial
+from operator import is_
+from types import SimpleNamespace
 
 import pytest
 
@@ -178,15 +181,75 @@ class Entrant:
     def receive(self, sender, message):
         return INSIDE
 
+    def has_entered(self):
+        return self is INSIDE
+
 
 INSIDE = Entrant(True)
 
 
-def test_identity_between_nodes_and_with_a_constant_is_refused():
+STATES = SimpleNamespace(inside=INSIDE, all=[Entrant(), INSIDE])
+
+
+def is_same_object(first, second):
+    return first is second
+
+
+@engines
+@pytest.mark.parametrize(
+    "is_inside",
+    [
+        lambda node: node is INSIDE,
+        lambda node: STATES.inside is node,
+        lambda node: node is not STATES.all[0],
+        lambda node: any(node is state for state in STATES.all[1:]),
+        lambda node, inside=INSIDE: node is inside,
+        lambda node: node.has_entered(),
+        partial(is_same_object, INSIDE),
+    ],
+)
+def test_is_compares_nodes_by_name_and_constants_by_value(engine, is_inside):
     def mutex(net):
         nodes = net.nodes.values()
-        return not any(p is not q and p is INSIDE and q is INSIDE for p in nodes for q in nodes)
+        return not any(p is not q and is_inside(p) and is_inside(q) for p in nodes for q in nodes)
 
-    nodes = {"a": Entrant(), "b": Entrant()}
-    with pytest.raises(ModelError, match="write == INSIDE"):
-        check(Network(nodes, moves=[Tell("a", 1), Tell("b", 1)], always=[mutex]))
+    def counted(net):
+        return sum(map(is_inside, net.nodes.values())) <= 1
+
+    def consistent(p: Entrant, q: Entrant, net):
+        is_listed = sum(p is node for node in net.nodes.values()) == 1
+        return is_listed and p is not q and is_inside(p) == p.is_inside
+
+    code = is_same_object.__code__
+    result = check(pair(Entrant, always=[mutex, counted, consistent]), engine=engine)
+    result.assert_violated("mutex", "counted").assert_holds("consistent")
+    assert is_same_object.__code__ is code
+
+
+@pytest.mark.parametrize("same", [is_, lambda p, q: id(p) == id(q)])
+def test_addresses_are_refused_only_if_sharing_changes_the_result(same):
+    def counted(net):
+        return sum(same(node, INSIDE) for node in net.nodes.values()) <= 1
+
+    def distinct(a, b):
+        return not same(a, b) or a.is_inside
+
+    check(pair(Entrant, always=[distinct])).assert_holds()
+    with pytest.raises(ModelError, match="counted depends on whether two equal nodes are one"):
+        check(pair(Entrant, always=[counted]))
+
+
+def test_the_default_equality_of_frozen_nodes_still_finds_a_constant():
+    @dataclass(frozen=True, eq=False)
+    class Gate:
+        is_open: bool = False
+
+        def receive(self, sender, message):
+            return opened
+
+    opened = Gate(True)
+
+    def counted(net):
+        return sum(node == opened for node in net.nodes.values() if type(node) is Gate) <= 1
+
+    check(pair(Gate, always=[counted])).assert_violated("counted")

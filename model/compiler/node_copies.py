@@ -1,0 +1,146 @@
+"""Give `is` a meaning for the frozen nodes that a property sees.
+
+Which frozen nodes are one object is not part of a state, yet properties ask it in two ways.
+`p is q` asks whether two nodes have the same name, and `p is IDLE` whether a node has some value.
+No choice of objects answers both: `p is not q and p is IDLE and q is IDLE` could never be true.
+
+So each name gets its own copy of its node, and while the property runs, `is` in the user's code is
+redirected to `NodeCopies`. Two copies are compared by name, and a copy and any other object by
+value. Python's `id`, `operator.is_` and default `==` cannot be redirected. Where those may see a
+node, the property is evaluated on the originals, and on copies only if two names share one.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from copy import copy
+from dataclasses import is_dataclass
+from operator import is_, is_not
+from threading import RLock
+from types import CodeType, FunctionType
+from typing import Any
+
+from roamcheck.nodes.analysis.bytecode import global_names
+from roamcheck.nodes.analysis.is_operator import redirect_is
+from roamcheck.nodes.analysis.reachability import Scan
+from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.identity import is_same
+
+Show = Callable[[str, Any], Any]  # maps a node's name and value to the object that a property sees
+REDIRECTING = RLock()  # properties in different threads may share a helper function
+
+
+def is_record(node: Any) -> bool:
+    """Return whether `copy` gives another object with the same fields, for a frozen node."""
+    if isinstance(node, tuple):
+        return type(node) is not tuple
+    return is_dataclass(node) and not isinstance(node, Node)
+
+
+class NodeCopies:
+    """The copies that one evaluation of a property has seen, and the meaning of `is` for them."""
+
+    def __init__(self) -> None:
+        self.clear()
+
+    def clear(self) -> None:
+        self.by_name: dict[str, Any] = {}
+        self.originals: dict[int, Any] = {}  # by the address of a copy
+        self.identical: set[int] = set()  # the addresses of the objects for which `is` was true
+
+    def show(self, name: str, node: Any) -> Any:
+        """Return the one object that stands for this name."""
+        if not is_record(node):
+            return node
+        if name not in self.by_name:
+            self.by_name[name] = copy(node)
+            self.originals[id(self.by_name[name])] = node
+        return self.by_name[name]
+
+    def __contains__(self, operands: Any) -> bool:
+        """Return the result of `left is right`."""
+        left, right = operands
+        is_one_a_copy = (id(left) in self.originals) != (id(right) in self.originals)
+        if is_one_a_copy and type(left) is type(right):
+            return is_same(self.original(left), self.original(right))
+        if left is right:
+            self.identical.add(id(left))
+        return left is right
+
+    def original(self, value: Any) -> Any:
+        return self.originals.get(id(value), value)
+
+
+class NodeIdentity:
+    """Evaluates one property on copies of the frozen nodes, with `is` redirected."""
+
+    def __init__(self, label: str, roots: Iterable[Any] = (), has_default_eq: bool = False) -> None:
+        """`roots` lead to all the code that may compare a node with anything but another node.
+
+        `has_default_eq` says that this code may apply the default `==` to a node.
+        """
+        self.label = label
+        self.has_default_eq = has_default_eq
+        self.copies = NodeCopies()
+        # Each function that uses `is`, with its own code and the redirected code.
+        self.redirected: list[tuple[FunctionType, CodeType, CodeType]] = []
+        scan = Scan(is_harmless=lambda path: False)
+        with REDIRECTING:
+            scan.add("", tuple(roots))
+            for function in scan.visited.values():
+                if type(function) is FunctionType and id(function.__code__) in scan.code:
+                    self.redirect(function)
+        holds_reader = any(id(reader) in scan.visited for reader in (id, is_, is_not))
+        names_reader = any(names_address_reader(code) for code, _ in scan.code.values())
+        self.reads_addresses = holds_reader or names_reader
+
+    def redirect(self, function: FunctionType) -> None:
+        code = function.__code__
+        # The generated `__eq__` of a dataclass uses `is`, but its result depends only on fields.
+        if not code.co_qualname.startswith("__create_fn__"):
+            redirected = redirect_is(code, self.copies)
+            if redirected is not code:
+                self.redirected.append((function, code, redirected))
+
+    @property
+    def is_needed(self) -> bool:
+        """Whether any of the code can tell a node from its copy."""
+        return bool(self.redirected) or self.reads_addresses
+
+    def evaluate(self, call: Callable[[Show], bool | str]) -> bool | str:
+        """Return the result of `call`, which shows the property its nodes through its argument.
+
+        Raises ModelError if the result depends on which frozen nodes are one object.
+        """
+        with REDIRECTING:
+            self.copies.clear()
+            try:
+                for function, _, redirected in self.redirected:
+                    function.__code__ = redirected
+                if self.reads_addresses or self.has_default_eq:
+                    return self.evaluate_on_originals(call)
+                return call(self.copies.show)
+            finally:
+                for function, code, _ in self.redirected:
+                    function.__code__ = code
+
+    def evaluate_on_originals(self, call: Callable[[Show], bool | str]) -> bool | str:
+        """Return the result for the nodes as they are, unless copies would give another."""
+        shown: dict[str, Any] = {}
+        result = call(shown.setdefault)
+        holders = Counter(id(node) for node in shown.values() if is_record(node))
+        shared = {address for address, count in holders.items() if count > 1}
+        may_have_compared = shared if self.reads_addresses else shared & self.copies.identical
+        if may_have_compared and (call(self.copies.show) is True) != (result is True):
+            raise ModelError(
+                f"{self.label} depends on whether two equal nodes are one object; compare nodes"
+                " with `is` instead of id() or operator.is_, and do not declare them with eq=False"
+            )
+        return result
+
+
+def names_address_reader(code: CodeType) -> bool:
+    """Return whether code names a function that compares addresses, as `is` does."""
+    return "id" in global_names(code) or not {"is_", "is_not"}.isdisjoint(code.co_names)

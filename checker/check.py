@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from time import monotonic
 
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
-from roamcheck.nodes.violation import Violation
 
 from .engines import dispatch
 from .engines.dispatch import Observer
@@ -17,8 +17,11 @@ from .engines.symmetry.applicability import option_obstacle
 from .options import EngineOptions
 from .result import PropertyResult, Result
 from .system import ExcludeFailure, ModelBuilder, System
+from .traces.kept import aborted_search, casts_doubt, with_findings
 from .traces.replay import build_trace
-from .verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from .verdicts.exit_code import ExitCode
+from .verdicts.failures import NO_EXCEPTION, is_handler_failure
+from .verdicts.findings import Findings, path_to_failure, record_failure
 from .verdicts.stats import Stats
 from .verdicts.unreached import Caveat, Unreached
 from .verdicts.verdict import (
@@ -84,6 +87,7 @@ class Check:
     began: float = 0.0
     resources: dict[str, object] = field(default_factory=dict)  # see `dispatch.engine_resources`
     earlier: Result | None = None  # what the attempts that ended in an exception have found
+    findings: Findings = field(default_factory=Findings)  # the paths of all searches
 
     @property
     def is_local(self) -> bool:
@@ -101,9 +105,36 @@ class Check:
             try:
                 return self.builder.with_model(self.attempt)
             except (KeyboardInterrupt, MemoryError, RoamcheckError) as cause:
-                if self.earlier is None:
+                if (result := self.result_so_far(cause)) is None:
                     raise
-                return stopped_by(self.earlier, cause)
+                return stopped_by(result, cause)
+
+    def result_so_far(self, cause: BaseException) -> Result | None:
+        """Return the traces found before `cause` aborted the check, or None to report only it."""
+        kept = None if casts_doubt(cause) else self.confirm_findings()
+        if kept is None:
+            return self.earlier
+        if self.earlier is not None:
+            new = {name: kept[name] for name in kept.traces if name not in self.earlier.traces}
+            return replace(self.earlier, properties={**self.earlier.properties, **new})
+        # An error says more than a witness does.
+        if isinstance(cause, RoamcheckError) and kept.exit_code is not ExitCode.VIOLATED:
+            return None
+        return kept
+
+    def confirm_findings(self) -> Result | None:
+        """Return a result of the recorded paths alone; None if they cannot be confirmed."""
+        if not self.findings.found:
+            return None
+        try:
+            # The deferred guards come first, since `with_model` accepts the globals as they are.
+            with suppress(RebuildModel), self.builder.system.imports():
+                self.builder.verify()
+            return self.builder.with_model(
+                lambda model: self.result_of(model, aborted_search(self.findings, model))
+            )
+        except (KeyboardInterrupt, MemoryError, RoamcheckError):
+            return None
 
     def attempt(self, model: Model) -> Result:
         """Search one build of the model, and merge its result with those of earlier attempts.
@@ -112,9 +143,11 @@ class Check:
         in `self.earlier` and raises ExcludeFailure. The builder then prunes the steps that raise
         there, and calls this method again.
         """
+        watched = self.findings.watch(model)
         exploration = dispatch.explore(
-            self.builder, model, self.engine, self.options, self.progress, **self.resources
+            self.builder, watched, self.engine, self.options, self.progress, **self.resources
         )
+        record_failure(watched, exploration.failed)
         try:
             latest = self.result_of(model, exploration)
         except RebuildModel:
@@ -153,9 +186,11 @@ class Check:
         An exception in a handler becomes a violation of `no_exception`. `shortest` collects the
         properties whose trace is known to be a shortest one; symmetry reduction preserves that.
         """
+        failure = failure_of(model, exploration)
+        exploration = with_findings(exploration, self.findings, self.builder.system, model)
         verdicts = dict(exploration.verdicts)
         shortest = {*shortest_traces(model, exploration)}
-        if (failure := failure_of(model, exploration)) is not None:
+        if failure is not None:
             if exploration.reductions in ((), (SYMMETRY,)):
                 shortest.add(NO_EXCEPTION)
             else:  # the reduction may have skipped a shorter path to an exception
@@ -197,8 +232,7 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
         return None
     if not is_handler_failure(model, failed.cause):
         raise failed.cause
-    violation = Violation(summarize(failed.cause))
-    return Counterexample(failed.initial, (*failed.steps, failed.index), None, violation)
+    return path_to_failure(failed)
 
 
 def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
@@ -317,5 +351,6 @@ def stopped_by(result: Result, cause: BaseException) -> Result:
     """Return the result so far, with why the search could not go on."""
     if isinstance(cause, KeyboardInterrupt):
         return replace(result, stats=replace(result.stats, interrupted=True))
-    warning = f"the search beyond the exception failed: {str(cause) or type(cause).__name__}"
+    search = "the search beyond the exception" if result.failure else "the rest of the search"
+    warning = f"{search} failed: {str(cause) or type(cause).__name__}"
     return replace(result, warnings=(*result.warnings, warning))

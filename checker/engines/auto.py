@@ -11,13 +11,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.verdicts.verdict import (
-    RECURRENCE_KINDS,
-    Exploration,
-    Progress,
-    Reachable,
-    Violated,
-)
+from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 
 from .handover import Handover, hand_over_by
@@ -59,7 +53,6 @@ def explore(
             observe = with_growth_note(observe, phase.diagnose)
         if (final := phase.run(Handover(always_compiles=workers > 1), observe)) is not None:
             return phase.with_diagnosis(final)
-    discovered = 0 if phase.partial is None else phase.partial.counts.states  # by the Python search
     try:
         with defer_interrupts():  # an interrupted import would leave numba half loaded
             from .compiled import engine as compiled  # slow to import
@@ -77,26 +70,13 @@ def explore(
             checkpoint=checkpoint,
             debug=debug,
             # Smaller models are not reduced. 0 skips that test for one known to be large enough.
-            reduction_threshold=COMPILE_THRESHOLD if discovered < COMPILE_THRESHOLD else 0,
+            reduction_threshold=COMPILE_THRESHOLD if phase.discovered < COMPILE_THRESHOLD else 0,
         )
     except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
-        if phase.partial is None or phase.is_skipped:
+        if phase.partial is None:
             raise
         result = replace(phase.partial, interrupted=True)
-    result = result.with_paths_of(phase.partial)
     return replace(phase.with_diagnosis(result), seconds=monotonic() - began)
-
-
-def with_renumbered_paths(result: Exploration, old: Model, new: Model) -> Exploration:
-    """Return a result of `old` with its paths as steps of `new`, which only has more steps."""
-    indices = {(step.action, step.arguments): index for index, step in enumerate(new.steps)}
-    verdicts = dict(result.verdicts)
-    for name, path in result.paths.items():
-        steps = (old.steps[index] for index in path.steps)
-        moved = replace(path, steps=tuple(indices[step.action, step.arguments] for step in steps))
-        is_witness = isinstance(verdicts[name], Reachable)
-        verdicts[name] = Reachable(moved) if is_witness else Violated(moved)
-    return replace(result, verdicts=verdicts)
 
 
 def needs_python(model: Model) -> bool:
@@ -114,7 +94,7 @@ class PythonPhase:
     search: MemoizedSearch | None = None
     partial: Exploration | None = None  # the result at the hand-over
     growth: str = ""  # describes the part of the state that keeps taking new values
-    is_skipped: bool = False  # it handed over before a rebuild, so `partial.unfired` is outdated
+    discovered: int = 0  # the states at the hand-over, which may have been before a rebuild
 
     def run(
         self, handover: Handover, observe: Callable[[Progress], None] | None
@@ -127,9 +107,7 @@ class PythonPhase:
         model, key = self.model, (PythonPhase, self.limits, self.reduce, task(self.model))
         learned = {} if model.hints.learned is None else model.hints.learned
         if key in learned:
-            old_model, partial, self.growth, self.reduce = learned[key]
-            self.partial = with_renumbered_paths(partial, old_model, model)
-            self.is_skipped = True
+            self.growth, self.reduce, self.discovered = learned[key]
             return None
         search = self.search = resume_or_start(model, *self.limits)
         trial = ReductionTrial(handover, observe)
@@ -138,7 +116,6 @@ class PythonPhase:
         # The trial of partial-order reduction has taken over from the plain search.
         if trial.reduced is not None:
             return trial.result(search, result)
-        result = result.with_paths_of(trial.abandoned)
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
@@ -154,7 +131,8 @@ class PythonPhase:
         # The compiled engine starts from the initial states, so free the memory.
         search.ids.clear()
         search.states.clear()
-        learned[key] = model, result, self.growth, self.reduce
+        self.discovered = result.counts.states
+        learned[key] = self.growth, self.reduce, self.discovered
         return None
 
     def schedule(self, search: MemoizedSearch, trial: ReductionTrial, handover: Handover) -> None:

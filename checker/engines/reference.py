@@ -16,6 +16,7 @@ from time import monotonic
 from roamcheck.checker.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
 from roamcheck.checker.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.liveness.recurrence import check_recurrence
+from roamcheck.checker.verdicts.findings import record
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -110,6 +111,7 @@ class ReferenceSearch:
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.hit_state_limit = False
+        self.is_reduced = False  # whether a subclass skips steps, and so may miss shortest paths
         self.counterexamples: dict[str, Counterexample] = {}
 
     def classify_steps(self) -> None:
@@ -276,6 +278,7 @@ class ReferenceSearch:
                 continue
             if (violation := self.first_violation(prop, self.states[i])) is not None:
                 self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
+                record(self.model, self.counterexamples, self.counts(), not self.is_reduced)
                 if self.first and is_outcome_decided(self.model, self.counterexamples):
                     raise StopSearch
 
@@ -356,11 +359,8 @@ class ReferenceSearch:
                 self.waiting_cycles += StepKind.ENVIRONMENT not in kinds
         return on_final_cycles
 
-    def result(
-        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
-    ) -> Exploration:
-        """Return the counts and verdicts so far."""
-        counts = Counts(
+    def counts(self) -> Counts:
+        return Counts(
             states=len(self.states),
             transitions=sum(self.fired),
             depth=max(0, self.depth(len(self.states) - 1)),
@@ -368,19 +368,25 @@ class ReferenceSearch:
             unfair_cycles=self.unfair_cycles,
             waiting_cycles=self.waiting_cycles,
         )
+
+    def result(
+        self, complete: bool, interrupted: bool, failed: StepFailed | None = None
+    ) -> Exploration:
+        """Return the counts and verdicts so far."""
         not_shortest = self.liveness.merge_into(self.counterexamples)
         verdicts = decide_verdicts(
             self.model,
             self.counterexamples,
-            counts,
+            self.counts(),
             complete=complete,
             failed=failed,
+            reduced=self.is_reduced,
             supports=SCENARIO_KINDS if self.declares_quiescence else NETWORK_KINDS,
             vacuous=self.liveness.vacuous,
             has_fair_execution=self.liveness.has_fair_execution,
         )
         return Exploration(
-            counts=counts,
+            counts=self.counts(),
             verdicts=verdicts,
             complete=complete,
             interrupted=interrupted,

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.execution import DiallingDetected
@@ -30,7 +30,6 @@ from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContex
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import (
     HandlerError,
-    ModelError,
     RebuildModel,
     RoamcheckError,
     UsageError,
@@ -100,7 +99,7 @@ class NetworkBuilder(ModelBuilder):
             except (RoamcheckError, MemoryError):
                 raise
             except (Exception, SystemExit) as error:  # in a property or a move
-                raise ModelError(format_error(error)) from error
+                raise UserCodeError(format_error(error)) from error
             finally:
                 self.discard_model()
                 # Free the cached results of handler calls.

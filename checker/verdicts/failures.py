@@ -7,11 +7,15 @@ from pathlib import Path
 
 import roamcheck
 from roamcheck.model.interface import Model
-from roamcheck.nodes.errors import HandlerError, RoamcheckError
+from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 
 NO_EXCEPTION = "no_exception"  # the built-in invariant that no handler raises
 PACKAGE_FOLDER = Path(roamcheck.__file__).parent
 INDENT = " " * 8
+
+
+class UserCodeError(ModelError):
+    """A property, bound or move raised. Unlike a broken rule, that corrupts no other step."""
 
 
 def is_handler_failure(model: Model, error: BaseException) -> bool:

@@ -7,7 +7,7 @@ indices into the model's initial states and steps, so it is independent of the e
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from roamcheck.model.interface import Model, Property, PropertyKind, Step
 from roamcheck.nodes.violation import Violation
@@ -238,28 +238,6 @@ class Exploration:
     def paths(self) -> dict[str, Counterexample]:
         """The counterexamples and witnesses, by the property's name."""
         return {name: path for name, verdict in self.verdicts.items() if (path := path_of(verdict))}
-
-    def with_paths_of(self, earlier: Exploration | None) -> Exploration:
-        """Return this result with the paths that an abandoned search of the same model found.
-
-        A search that starts afresh need not find them again: a limit or Ctrl-C may stop it first,
-        and a reduction may postpone their steps. Where both have a path, the shorter one is kept.
-        """
-        if earlier is None:
-            return self
-        verdicts = dict(self.verdicts)
-        not_shortest = set(self.not_shortest)
-        own_paths = self.paths
-        for name, path in earlier.paths.items():
-            if name in own_paths and own_paths[name].length <= path.length:
-                continue
-            verdicts[name] = earlier.verdicts[name]
-            # The part of the graph that `earlier` did not see may have a shorter lasso.
-            if name in earlier.not_shortest or path.loop is not None:
-                not_shortest.add(name)
-            else:
-                not_shortest.discard(name)
-        return replace(self, verdicts=verdicts, not_shortest=frozenset(not_shortest))
 
 
 @dataclass(frozen=True, slots=True)

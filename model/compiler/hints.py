@@ -40,6 +40,7 @@ class ReductionHints:
     # number of steps per action. None: nothing is kept.
     learned: dict[Any, Any] | None = None
     symmetry: Any = None  # a `checker.engines.symmetry.canonical.Symmetry`; engines must use it
+    findings: Any = None  # a `checker.verdicts.findings.Findings`, where engines record paths
 
 
 NO_HINTS = ReductionHints()

@@ -13,9 +13,11 @@ from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.partial_order.trial import is_reducible
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.verdicts.findings import record
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     NETWORK_KINDS,
+    Counterexample,
     Counts,
     Exploration,
     Growth,
@@ -89,7 +91,6 @@ def explore(
     complete = interrupted = False
     cycles = no_cycles()
     stopped = None
-    unreduced = None  # the result before a restart with reduction
     try:
         # Interrupts wait for the end of a batch, so that the partial result is consistent.
         with gc_disabled(), defer_interrupts(), search.threads.fast_switching():
@@ -107,8 +108,7 @@ def explore(
                         safety_model, workers=workers, wide=wide, reduce=True, previous=search
                     )
                     if is_reduction_worthwhile(trial):
-                        if search.states:
-                            unreduced = build_result(search, model, cycles)
+                        record_violations(search, model)
                         search = new_search(reduce=True, previous=trial)
                 run_to_completion(search, observe)
                 is_exhausted = True
@@ -121,10 +121,13 @@ def explore(
         stopped = NO_MEMORY
     except KeyboardInterrupt:
         interrupted = True
-    result = build_result(
+    except Exception:
+        with suppress(Exception):  # the error may have left the last batch half committed
+            record_violations(search, model)
+        raise
+    return build_result(
         search, model, cycles, complete=complete, interrupted=interrupted, stopped=stopped
     )
-    return result.with_paths_of(unreduced)
 
 
 def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cycles:
@@ -145,8 +148,8 @@ def check_cycles(search: CompiledSearch, model: Model, is_exhausted: bool) -> Cy
     search.memory.spill_all(search)
     if quiescence is None:
         return check_termination(search)
-    count = search.states if is_exhausted else quiescence.expanded
-    liveness = check_expanded(search, model, count, is_constrained=is_bounded(search))
+    expanded = search.states if is_exhausted else quiescence.expanded
+    liveness = check_expanded(search, model, expanded, is_constrained=is_bounded(search))
     return Cycles(unfair=0, waiting=0, liveness=liveness)
 
 
@@ -170,6 +173,29 @@ def invariants_only(model: Model) -> Model:
     return replace(model, properties=invariants, idle=model.hints.seems_idle)
 
 
+def count(search: CompiledSearch) -> Counts:
+    """Return the size of the graph so far, without its cycles."""
+    quiescence = search.quiescence
+    return Counts(
+        states=search.states,
+        transitions=int(search.fired.sum()),
+        depth=search.deepest_level(),
+        quiescent=search.quiescent if quiescence is None else quiescence.states,
+    )
+
+
+def record_violations(search: CompiledSearch, model: Model) -> dict[str, Counterexample]:
+    """Build the paths to the violating states, record them for the check, and return them."""
+    paths: dict[str, Counterexample] = {}
+    with defer_interrupts():
+        for prop in search.violations:
+            paths[search.model.properties[prop].name] = search.counterexample(prop)
+        if search.quiescence is not None:
+            paths.update(search.quiescence.counterexamples(search.path))
+        record(model, paths, count(search), are_shortest=search.reduction is None)
+    return paths
+
+
 def build_result(
     search: CompiledSearch,
     model: Model,
@@ -184,23 +210,11 @@ def build_result(
     `cycles` is the result of the liveness check. `stopped` says why the search ran out of memory or
     storage, if it did.
     """
+    counterexamples = record_violations(search, model)
     failed = None if search.failed is None else search.failure()
     quiescence = search.quiescence
     liveness = cycles.liveness
-    counts = Counts(
-        states=search.states,
-        transitions=int(search.fired.sum()),
-        depth=search.deepest_level(),
-        quiescent=search.quiescent if quiescence is None else quiescence.states,
-        unfair_cycles=cycles.unfair,
-        waiting_cycles=cycles.waiting,
-    )
-    counterexamples = {
-        search.model.properties[prop].name: search.counterexample(prop)
-        for prop in search.violations
-    }
-    if quiescence is not None:
-        counterexamples.update(quiescence.counterexamples(search.path))
+    counts = replace(count(search), unfair_cycles=cycles.unfair, waiting_cycles=cycles.waiting)
     # Add the liveness counterexamples, and get the names of those that may not be shortest.
     not_shortest = liveness.merge_into(counterexamples)
     is_reduced = search.reduction is not None

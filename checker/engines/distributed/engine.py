@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
 from pathlib import Path
 from time import monotonic
@@ -22,11 +22,13 @@ from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.storage.scratch import scratch
 from roamcheck.checker.system import ModelBuilder
+from roamcheck.checker.verdicts.findings import record
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
     NETWORK_KINDS,
     RECURRENCE_KINDS,
+    Counterexample,
     Counts,
     Exploration,
     Progress,
@@ -151,14 +153,17 @@ def run_search(
         complete = is_exhausted
     except CorruptDataError as error:
         raise CheckpointError(f"{error}; start again in another folder") from None
-    # The model needs more steps than it was built with. The caller rebuilds it and starts again.
-    except RebuildModel:
-        search.manifest.discard()  # its step indices belong to the old model
-        raise
     except StoreError as error:
         stopped = str(error)
     except KeyboardInterrupt:
         interrupted = True
+    except Exception as error:
+        with suppress(Exception):  # the error may have cut off the files that hold the paths
+            record_violations(search)
+        # The model needs more steps than it was built with. The caller rebuilds it.
+        if isinstance(error, RebuildModel):
+            search.manifest.discard()  # its step indices belong to the old model
+        raise
     result = make_exploration(
         search, cycles, complete=complete, interrupted=interrupted, stopped=stopped
     )
@@ -190,6 +195,24 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
         return Unknown(f"liveness needs about {size} of free memory on the Spark driver")
 
 
+def count(search: DistributedSearch) -> Counts:
+    """Return the size of the graph so far, without its cycles."""
+    return Counts(
+        states=search.states,
+        transitions=int(search.fired.sum()),
+        depth=search.depth,
+        quiescent=search.quiescent,
+    )
+
+
+def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
+    """Build the paths to the violating states, record them for the check, and return them."""
+    with defer_interrupts():
+        paths = search.counterexamples()
+        record(search.model, paths, count(search), are_shortest=True)
+    return paths
+
+
 def make_exploration(
     search: DistributedSearch,
     outcome: Cycles | Unknown,
@@ -205,16 +228,9 @@ def make_exploration(
     """
     model = search.model
     cycles = no_cycles() if isinstance(outcome, Unknown) else outcome
+    counterexamples = record_violations(search)
     failed = None if search.failed is None else search.failure()
-    counts = Counts(
-        states=search.states,
-        transitions=int(search.fired.sum()),
-        depth=search.depth,
-        quiescent=search.quiescent,
-        unfair_cycles=cycles.unfair,
-        waiting_cycles=cycles.waiting,
-    )
-    counterexamples = search.counterexamples()
+    counts = replace(count(search), unfair_cycles=cycles.unfair, waiting_cycles=cycles.waiting)
     # Add the liveness counterexamples, and get the names of those not proved shortest.
     not_shortest = cycles.liveness.merge_into(counterexamples)
     verdicts = decide_verdicts(

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from typing import Any
 
 from roamcheck.checker.engines.compiled.storage.store import StoreError
-from roamcheck.checker.verdicts.failures import format_error
-from roamcheck.nodes.errors import ModelError, RebuildModel, RoamcheckError
+from roamcheck.checker.verdicts.failures import UserCodeError, format_error
+from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 
 from .codec import CorruptDataError
 
@@ -40,4 +40,4 @@ def as_model_error() -> Iterator[None]:
     except (*FORWARDED, MemoryError):
         raise
     except (Exception, SystemExit) as error:
-        raise ModelError(format_error(error)) from error
+        raise UserCodeError(format_error(error)) from error

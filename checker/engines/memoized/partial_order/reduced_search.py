@@ -8,13 +8,8 @@ from dataclasses import replace
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.checker.engines.reference import ReferenceSearch, StopSearch
-from roamcheck.checker.verdicts.verdict import (
-    NETWORK_KINDS,
-    Exploration,
-    Progress,
-    StepFailed,
-    decide_verdicts,
-)
+from roamcheck.checker.verdicts.findings import record_failure
+from roamcheck.checker.verdicts.verdict import Exploration, Progress, StepFailed
 from roamcheck.model.interface import Predicate, State
 from roamcheck.nodes.violation import Violation
 
@@ -35,6 +30,7 @@ class ReducedSearch(ReferenceSearch):
         self, full: MemoizedSearch, sets: StubbornSets, max_states: int, max_depth: int | None
     ) -> None:
         super().__init__(full.model, max_states, max_depth, full.first)
+        self.is_reduced = True
         self.full = full
         self.sets = sets
         self.began = full.began
@@ -88,20 +84,10 @@ class ReducedSearch(ReferenceSearch):
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
         """Return the result. It is incomplete if the record of dependencies has grown."""
+        record_failure(self.model, failed)  # the trial may discard this result
         complete = complete and self.sets.version == self.initial_version
-        result = super().result(complete, interrupted, failed)
-        verdicts = decide_verdicts(
-            self.model,
-            self.counterexamples,
-            result.counts,
-            complete=complete,
-            failed=failed,
-            reduced=True,
-            supports=NETWORK_KINDS,
-        )
         return replace(
-            result,
-            verdicts=verdicts,
+            super().result(complete, interrupted, failed),
             reductions=("partial-order",),
             not_shortest=frozenset(self.counterexamples).difference(self.full.counterexamples),
         )
@@ -127,10 +113,9 @@ def search_to_fixed_point(
     dependencies. `max_states` limits each pass, and `allowance` all passes together.
     """
     allowance = MAX_FULL_PASSES * max_states
-    result: Exploration | None = None
     while True:
         search = ReducedSearch(full, sets, max_states, max_depth)
-        result = search.explore(observe).with_paths_of(result)
+        result = search.explore(observe)
         allowance -= len(search.states)
         # Another pass helps only if this one learned something and was not cut short.
         is_final = sets.version == search.initial_version

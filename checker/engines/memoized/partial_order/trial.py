@@ -44,8 +44,7 @@ class ReductionTrial:
     """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
 
     A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
-    over. `reduced` is the reduced search's result, once that is usable. `abandoned` is that of a
-    reduced search which did not finish; its traces are still valid.
+    over. `reduced` is the reduced search's result, once that is usable.
     """
 
     def __init__(
@@ -56,7 +55,6 @@ class ReductionTrial:
         self.fallback = fallback
         self.observe = observe
         self.reduced: Exploration | None = None
-        self.abandoned: Exploration | None = None
 
     def __call__(self, full: MemoizedSearch) -> int | None:
         """Return the next milestone, or None to stop the unreduced search.
@@ -78,8 +76,6 @@ class ReductionTrial:
             self.reduced = result
             full.on_milestone = self.shorten
             return self.shorten(full)
-        else:
-            self.abandoned = result
         return None
 
     def shorten(self, full: MemoizedSearch) -> int | None:
@@ -106,7 +102,7 @@ class ReductionTrial:
         """Return the reduced search's result, with the traces that the unreduced one has found."""
         # An unreduced search that ran to its end, or to a failing step, has the better counts.
         if self.reduced is None or unreduced.complete or unreduced.failed is not None:
-            return unreduced.with_paths_of(self.reduced)
+            return unreduced
         shortest = {name: unreduced.verdicts[name] for name in full.counterexamples}
         return replace(
             self.reduced,

@@ -20,6 +20,7 @@ import warnings
 from array import array
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain
@@ -33,7 +34,12 @@ from .interpreter import (
     count_arguments,
     is_sealed_iterator,
     loop_indices,
+    read_group,
+    read_pointing_iterator,
     read_sealed_iterator,
+    read_selections,
+    read_tee,
+    read_zip_longest,
     repeat_arguments,
 )
 
@@ -51,12 +57,26 @@ FRAMES: dict[type, str] = {
     types.CoroutineType: "cr_frame",
     types.AsyncGeneratorType: "ag_frame",
 }
-# Their own fields and the objects that they hold are all of their state. Of the others, `product`
-# points to further memory, and `zip_longest` holds a tuple that is unsafe to read.
+# Their own fields and the objects that they hold are all of their state.
 SELF_CONTAINED_ITERATORS = (
     *(itertools.chain, itertools.compress, itertools.cycle, itertools.dropwhile),
     *(itertools.filterfalse, itertools.islice, itertools.starmap, itertools.takewhile),
 )
+POINTING_ITERATORS = (itertools.accumulate, itertools.groupby)
+SELECTIONS = (
+    *(itertools.product, itertools.permutations),
+    *(itertools.combinations, itertools.combinations_with_replacement),
+)
+# How to read the iterators that cannot be pickled from Python 3.14 on.
+ITERATOR_READERS: dict[type, Callable[[Any], Iterable[object]]] = {
+    **{base: partial(read_sealed_iterator, base) for base in SELF_CONTAINED_ITERATORS},
+    **{base: partial(read_pointing_iterator, base) for base in POINTING_ITERATORS},
+    **{base: partial(read_selections, base) for base in SELECTIONS},
+    itertools.zip_longest: read_zip_longest,
+    vars(itertools)["_grouper"]: read_group,
+    vars(itertools)["_tee"]: read_tee,
+    vars(itertools)["_tee_dataobject"]: gc.get_referents,
+}
 ITERATOR_ARGUMENTS: dict[type, Callable[[Any], tuple[object, ...]]] = {
     itertools.count: count_arguments,
     itertools.repeat: repeat_arguments,
@@ -301,9 +321,8 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
         parts = copyreg.dispatch_table[base](value)
     elif type(value) in ITERATOR_ARGUMENTS and is_sealed_iterator(base):
         parts = base, ITERATOR_ARGUMENTS[base](value)
-    # From Python 3.12 on, pickling these iterators warns that it is deprecated.
     elif base.__module__ == "itertools":
-        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        with without_deprecation(base):
             parts = base.__reduce__(value)
     # The inherited `__reduce_ex__` would call a subclass's `__reduce__` in place of this one.
     elif base.__reduce_ex__ is object.__reduce_ex__ and base.__reduce__ is not object.__reduce__:
@@ -323,6 +342,13 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
     return content
 
 
+def without_deprecation(base: type) -> AbstractContextManager[None]:
+    """Silence the warning of Python 3.12 and 3.13 that `itertools` will lose its pickling hooks."""
+    if base.__module__ != "itertools":
+        return nullcontext()
+    return warnings.catch_warnings(action="ignore", category=DeprecationWarning)
+
+
 def overrides_pickling(value: Any, base: type) -> bool:
     """Return whether the value's class replaces one of the pickling hooks of its C base."""
     hooks = ("__reduce__", "__getstate__", "__getnewargs__", "__getnewargs_ex__")
@@ -338,7 +364,8 @@ def build_reduced(base: Any, kind: type, *content: Any) -> Any:
     constructor, arguments, state, items, pairs = content
     value = construct(base, kind, *arguments) if constructor is kind else constructor(*arguments)
     if state is not None and hasattr(base, "__setstate__"):
-        base.__setstate__(value, state)
+        with without_deprecation(base):
+            base.__setstate__(value, state)
     for item in items:
         base.append(value, item)
     for key, item in pairs:
@@ -395,8 +422,9 @@ ADAPTERS: dict[type, Adapter] = {
     **{base: mapping_adapter(base) for base in (dict, defaultdict, OrderedDict)},
     **dict(table_adapters()),
     **{
-        base: Adapter(OPAQUE, partial(read_sealed_iterator, base))
-        for base in filter(is_sealed_iterator, SELF_CONTAINED_ITERATORS)
+        base: Adapter(OPAQUE, read)
+        for base, read in ITERATOR_READERS.items()
+        if is_sealed_iterator(base)
     },
     types.MappingProxyType: view_adapter(types.MappingProxyType),
     **{base: constructor_adapter(base, base.__getnewargs__) for base in SCALARS},

@@ -14,16 +14,20 @@ from __future__ import annotations
 
 import ctypes
 import gc
+import itertools
 from collections.abc import Iterator
 from functools import cache
-from struct import calcsize
+from struct import calcsize, unpack_from
 from typing import Any
 
 from .forms import UnsupportedState
+from .identity import distinct
 
 WORD = calcsize("P")
+HEADER = object.__basicsize__  # the bytes before the fields of any object
 TAG_BITS = 2
 INTEGER_TAG = 0b11  # CPython's Py_INT_TAG; the address of an object never ends in these bits
+LOWEST_ADDRESS = 1 << 16  # operating systems leave the memory below it unmapped
 HIDDEN_LOOPS = "a generator, whose loops cannot be read in this version of Python"
 
 
@@ -98,8 +102,59 @@ def read_sealed_iterator(base: type, iterator: object) -> tuple[object, ...]:
     """
     parts = gc.get_referents(iterator)
     addresses = set(map(id, parts))
-    words = read_words(iterator, base.__basicsize__)[object.__basicsize__ // WORD :]
+    words = read_words(iterator, base.__basicsize__)[HEADER // WORD :]
     return tuple(None if word in addresses else word for word in words), *parts
+
+
+def read_pointing_iterator(base: type, iterator: object) -> tuple[object, ...]:
+    """Like `read_sealed_iterator`, for a class whose counters are small.
+
+    Any larger field is the address of further memory, such as the state of the module.
+    """
+    fields: Any
+    fields, *parts = read_sealed_iterator(base, iterator)
+    return tuple(word if word and word < LOWEST_ADDRESS else word == 0 for word in fields), *parts
+
+
+def read_selections(base: type, iterator: object) -> tuple[object, ...]:
+    """Read a `product`, `permutations` or `combinations`, whose indices are kept elsewhere.
+
+    It also holds its last result, which determines the indices unless an item is repeated.
+    """
+    content: Any = read_pointing_iterator(base, iterator)
+    source = content[2]  # after the fields and the class
+    for pool in source if base is itertools.product else [source]:
+        if len(distinct(pool)) < len(pool):
+            raise UnsupportedState(
+                f"an itertools.{base.__name__} of repeated items, whose position cannot be read in"
+                " this version of Python"
+            )
+    return tuple(content)
+
+
+def read_zip_longest(iterator: object) -> tuple[object, ...]:
+    """Return the fill value, then each source iterator, or None if it is exhausted."""
+    _, sources, _, fill = gc.get_referents(iterator)  # the others are the class and a spare tuple
+    # An exhausted source is a null pointer, on which indexing the tuple would crash.
+    alive = {id(source): source for source in gc.get_referents(sources)}
+    addresses = read_words(sources, sources.__sizeof__())[tuple.__basicsize__ // WORD :]
+    return fill, *map(alive.get, addresses)
+
+
+def read_tee(tee: object) -> tuple[object, ...]:
+    """Return the block of items that a `tee` shares with its twins, and its position there."""
+    _, block = gc.get_referents(tee)  # the first is the class
+    # Its other bytes are not initialized, so only these two fields are read.
+    address, position = unpack_from("Pi", ctypes.string_at(id(tee), tee.__sizeof__()), HEADER)
+    if address != id(block):
+        raise UnsupportedState("an itertools.tee, which cannot be read in this version of Python")
+    return block, position
+
+
+def read_group(group: object) -> tuple[object, ...]:
+    """Return whether a group is the current one of its `groupby`, then that and the key."""
+    _, parent, key = gc.get_referents(group)  # the first is the class
+    return id(group) in read_words(parent, type(parent).__basicsize__), parent, key
 
 
 def count_arguments(counter: object) -> tuple[object, ...]:

@@ -46,10 +46,14 @@ ITERATORS = {
     "cycle": lambda: itertools.cycle((0, 0, 0)),
     "chain": lambda: itertools.chain((0, 0, 0)),
     "islice": lambda: itertools.islice(itertools.repeat(0), 3),
-}
-SHARED_ITERATORS = ITERATORS | {
     "zip_longest": lambda: itertools.zip_longest("aaa", ""),
+    "accumulate": lambda: itertools.accumulate((0, 0, 0)),
+    "groupby": lambda: itertools.groupby("aba"),
+    "tee": lambda: itertools.tee("aaa")[0],
     "product": lambda: itertools.product("ab", "cd"),
+    "permutations": lambda: itertools.permutations("abc"),
+    "combinations": lambda: itertools.combinations("abc", 2),
+    "with replacement": lambda: itertools.combinations_with_replacement("ab", 2),
 }
 
 
@@ -75,12 +79,30 @@ def test_position_is_part_of_the_state(make):
     assert digest_after(make, 1) == digest_after(make, 1) != digest_after(make, 2)
 
 
+def test_position_in_a_group_is_part_of_the_state():
+    def make():
+        return next(itertools.groupby("aaa"))[1]
+
+    assert digest_after(make, 1) == digest_after(make, 1) != digest_after(make, 2)
+
+
+def test_positions_in_a_product_of_repeated_items_are_never_merged():
+    def make():
+        return itertools.product("aaa")
+
+    if interpreter.is_sealed_iterator(itertools.product):
+        with pytest.raises(UnsupportedState, match="product of repeated items"):
+            digest_after(make, 1)
+    else:
+        assert digest_after(make, 1) != digest_after(make, 2)
+
+
 def test_position_of_a_coroutine_is_part_of_the_state():
     first, second = (digest_after(lambda: wait("aaa"), n, lambda c: c.send(None)) for n in (1, 2))
     assert first != second
 
 
-@pytest.mark.parametrize("make", SHARED_ITERATORS.values(), ids=SHARED_ITERATORS)
+@pytest.mark.parametrize("make", ITERATORS.values(), ids=ITERATORS)
 def test_advancing_a_shared_iterator_is_a_change(make):
     next(iterator := make())
     scan = scanned(iterator)

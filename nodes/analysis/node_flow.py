@@ -223,7 +223,9 @@ class CallAnalysis:
         """Yield each instruction that may run next, with its stack."""
         op = self.ops[index]
         for entry in self.bytecode.exception_entries:
-            if entry.start <= op.offset < entry.end:
+            # In Python 3.15 a generator expression's handler also covers its return, which
+            # follows the removal of the iterator and cannot raise.
+            if entry.start <= op.offset < entry.end and entry.depth <= len(before):
                 handler = self.position[entry.target]
                 # The interpreter unwinds, and pushes perhaps an offset and then the exception.
                 stack = before[: entry.depth] + [None] * (1 + entry.lasti)
@@ -274,11 +276,13 @@ class CallAnalysis:
                 stack.append(stack[-op.argval])
             case "SWAP":
                 stack[-1], stack[-op.argval] = stack[-op.argval], stack[-1]
-            case "GET_ITER" if growth == 0:
-                stack[-1] = items_of(element(stack[-1]))
+            case "GET_ITER":
+                # From Python 3.15 on, an index or NULL lies above the iterator.
+                stack[-1:] = [items_of(element(stack[-1])), *[Marker.NULL] * growth]
             case "FOR_ITER":
+                iterator = stack[-2] if stack[-1] is Marker.NULL else stack[-1]
                 # Keep the iterator and push an item. On leaving the loop, `growth` may drop them.
-                stack[-1:] = [stack[-1], element(stack[-1])][: 1 + growth]
+                stack[-1:] = [stack[-1], element(iterator)][: 1 + growth]
             case "LIST_APPEND":
                 appended = items_of(stack.pop())
                 stack[-op.argval] = join(stack[-op.argval], appended)

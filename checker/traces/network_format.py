@@ -1,13 +1,18 @@
 """The file format `roamcheck-network-trace/1`: a header line, then one line per step.
 
 The file names its network but holds no code, so replaying it needs the model.
+
+The exact digests of a state hold details of the interpreter. So a file also names the version of
+Python that wrote it, and has *portable* digests, which any other version compares instead.
 """
 
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, is_dataclass
+from enum import Enum
 from hashlib import sha256
 from pathlib import Path
 from types import NoneType
@@ -22,21 +27,24 @@ from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
-from roamcheck.nodes.values.identity import canonical
+from roamcheck.nodes.values.identity import SCALARS, canonical
+from roamcheck.nodes.values.snapshot import Digested
 from roamcheck.nodes.violation import Violation
 
 from .network_corrections import former_states, had_label
 from .recording import RecordedHeader, RecordedStep, Recording
 from .trace import Trace, TraceStep
 
+PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("network", "property", "digest"), (str,)),
     **dict.fromkeys(("set", "breach"), (dict,)),
     **dict.fromkeys(("length", "initial"), (int,)),
     **dict.fromkeys(("loop", "seed", "tick_microseconds"), (int, NoneType)),
-    **dict.fromkeys(("world", "file", "engine", "model_digest"), (str, NoneType)),
-    **dict.fromkeys(("exact_digests", "keeps_dict_order", "excluded_failures"), (list, NoneType)),
+    **dict.fromkeys(("world", "file", "engine", "model_digest", "python"), (str, NoneType)),
+    **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
     "losses": (int, str, NoneType),
 }
 
@@ -45,6 +53,10 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
+
+    @property
+    def is_from_other_python(self) -> bool:
+        return bool(self.inputs.get("portable_digests")) and self.inputs.get("python") != PYTHON
 
     def digest(self, state: State) -> str:
         return state_digest(state)
@@ -55,6 +67,9 @@ class NetworkRecording(Recording):
         A newer file also has `exact_digests`, which distinguish types; both digests must then
         match. An older file may have hashed a text that was cached by equality.
         """
+        if self.is_from_other_python:
+            portable = self.inputs["portable_digests"]
+            return number < len(portable) and portable[number] == portable_digest(state)
         exact = self.inputs.get("exact_digests") or ()
         if number < len(exact):
             return exact[number] == exact_digest(state) and super().has_state(number, state)
@@ -100,6 +115,30 @@ def exact_digest(state: State) -> str:
     return short_hash(canonical(without_origin(state)))
 
 
+def portable_digest(state: State) -> str:
+    """Return a coarser digest of the state, which is the same in every version of Python."""
+    # An unordered channel is sorted by exact digests, so the order within a slot is left out.
+    slots = [
+        sorted(map(portable_text, value)) if type(value) is tuple else portable_text(value)
+        for value in without_origin(state)
+    ]
+    return short_hash(json.dumps(slots).encode())
+
+
+def portable_text(value: Any) -> str:
+    if type(value) in SCALARS:
+        return ascii(value)  # what `repr` escapes depends on the version of Unicode
+    if isinstance(value, Digested):
+        return value.portable_digest()
+    if isinstance(value, Enum):
+        return ascii(value._name_)
+    if isinstance(value, tuple | frozenset) or is_dataclass(type(value)):
+        return digest_text(value, portable_text)
+    from roamcheck.nodes.values.portable import portable_value_digest  # most models need none
+
+    return portable_value_digest(value)
+
+
 def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     """Return the file's text. `inputs` are the header fields that identify the network.
 
@@ -121,6 +160,8 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "initial": trace.initial_index,
         "digest": state_digest(trace.vectors[0]),
         "exact_digests": [*map(exact_digest, trace.vectors)],
+        "python": PYTHON,
+        "portable_digests": [*map(portable_digest, trace.vectors)],
     }
     steps = [{"do": s.action, **s.arguments, "digest": state_digest(s.after)} for s in trace.steps]
     return "".join(jsonlines.encode_line(line) + "\n" for line in [header, *steps])
@@ -168,7 +209,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     conjunct, values = data["breach"].get("conjunct"), data["breach"].get("values")
     require("breach", isinstance(conjunct, str) and isinstance(values, dict))
     require("set", all(isinstance(value, str) for value in data["set"].values()))
-    for key in ("exact_digests", "keeps_dict_order", "excluded_failures"):
+    for key in TEXT_LISTS:
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])

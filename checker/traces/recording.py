@@ -52,6 +52,11 @@ class Recording(ABC):
     header: RecordedHeader
     steps: tuple[RecordedStep, ...]
 
+    @property
+    def is_from_other_python(self) -> bool:
+        """Whether another version of Python wrote the file, so that its labels may differ."""
+        return False
+
     @abstractmethod
     def digest(self, state: State) -> str:
         """Return the digest that the file's writer would have stored for `state`."""

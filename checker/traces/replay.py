@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -13,12 +13,13 @@ from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import identity
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from .display import display_violation
 from .elapsed import is_tick, tick_seconds
-from .recording import Recording, is_same_violation
+from .recording import RecordedStep, Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep, with_times
 from .violations import ReferenceSpace, find_violations, is_recurrent
 
@@ -137,6 +138,55 @@ def starts_in(recording: Recording, model: Model) -> bool:
 
 def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     """Replay a trace file on `model` and confirm its violation, if any. Raises ReplayMismatch."""
+    try:
+        return replay_as_labelled(system, recording, model)
+    except ReplayMismatch:
+        if recording.is_from_other_python and starts_in(recording, model):
+            for relabelled in relabellings(system.presenter, model, recording):
+                with suppress(ReplayMismatch):
+                    return replay_as_labelled(system, relabelled, model)
+        raise
+
+
+def relabellings(presenter: Presenter, model: Model, recording: Recording) -> Iterator[Recording]:
+    """Yield the recording with the labels of each path that has its actions and states.
+
+    A handler's outcomes and the messages of an unordered channel are numbered by exact digests, so
+    another version of Python numbers them differently. Its digests are coarse, so several steps may
+    match, and only a later one shows which was meant. Hence this is a depth-first search.
+    """
+    header = recording.header
+    start = model.initial_states[header.initial]
+    # Each entry has the steps so far, the state after them, and the state where the cycle began.
+    stack: list[tuple[tuple[RecordedStep, ...], State, State | None]] = [((), start, None)]
+    seen = set()
+    while stack:
+        steps, state, cycle_start = stack.pop()
+        if len(steps) == header.length:
+            yield replace(recording, steps=steps)
+            continue
+        if (key := (len(steps), identity(state), identity(cycle_start))) in seen:
+            continue
+        seen.add(key)
+        if len(steps) == header.loop:
+            cycle_start = state
+        recorded = recording.steps[len(steps)]
+        matches = []
+        for index, step in enumerate(model.steps):
+            if step.action == recorded.kind:
+                executed = execute_step(presenter, model, recorded.number, index, state)
+                if isinstance(executed, TraceStep) and recording.has_state(
+                    recorded.number, executed.after
+                ):
+                    matches.append(executed)
+        # The step that is most like the recorded one goes on top of the stack.
+        matches.sort(key=lambda match: len({*match.step.arguments} & {*recorded.arguments}))
+        for match in matches:
+            relabelled = replace(recorded, arguments=match.step.arguments)
+            stack.append(((*steps, relabelled), match.after, cycle_start))
+
+
+def replay_as_labelled(system: System, recording: Recording, model: Model) -> Trace:
     header = recording.header
     if not starts_in(recording, model):
         raise ReplayMismatch(

@@ -18,6 +18,7 @@ from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised
 from roamcheck.nodes.values.identity import canonical, identity
+from roamcheck.nodes.values.portable import portable_digest
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
@@ -54,6 +55,11 @@ class MergedSnapshot(Snapshot):
     def paths(self) -> Mapping[str, str]:
         state = self.variants[0]
         return node_paths(state.definition, state.form, state.timers)
+
+    def portable_digest(self) -> str:
+        state = self.variants[0]
+        attributes = portable_digest(state.form, state.definition.references)
+        return repr((attributes, state.timers, self.has_failed))
 
     def constructor_arguments(self) -> Any:
         return unpack(self.variants[0].definition.arguments)

@@ -9,6 +9,7 @@ from typing import Any
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.freezing import Form, UnsupportedState, digest, freeze
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.portable import portable_digest
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.nodes.values.snapshot import Packet
@@ -28,6 +29,9 @@ class FrozenPacket(Packet):
 
     def unpack(self) -> Any:
         return thaw(self.form, self.references)
+
+    def portable_digest(self) -> str:
+        return portable_digest(self.form, self.references)
 
     def __repr__(self) -> str:
         return format_form(self.form, self.references)

@@ -6,6 +6,7 @@ import re
 from collections import deque
 from dataclasses import fields, is_dataclass
 from enum import Enum
+from keyword import iskeyword
 from typing import Any
 
 from roamcheck.checker.storage.jsonlines import encode_line
@@ -210,6 +211,9 @@ def itf(trace: Trace) -> str:
         {"#meta": {"index": i}, **itf_state(names, s, trace.system.presenter)}
         for i, s in enumerate(trace.vectors)
     ]
+    for name in names:
+        for state, value in zip(states, with_maps([state[name] for state in states]), strict=True):
+            state[name] = value
     for step in trace.steps:
         states[step.number]["#meta"]["action"] = str(step.step)
         if step.time is not None:
@@ -292,6 +296,63 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
         else:
             record[path] = text
     return record
+
+
+def with_maps(versions: list[Any]) -> list[Any]:
+    """Add the key "#map", with the same entries, to the ITF records that itf-py cannot read.
+
+    Their fields cannot be renamed, because programs that read the JSON use them. A reader that
+    finds "#map" takes the object for a map, and ignores its other keys.
+
+    `versions` are the values of one variable or field in successive states. A node's fields come
+    and go, so if one version needs a map then all get one, and the type does not change.
+    """
+    if all(isinstance(version, dict) for version in versions):
+        if any(map(needs_map, versions)):
+            return [each | as_map(each) if is_record(each) else each for each in versions]
+        results = [dict(version) for version in versions]
+        for key in {key for version in versions for key in version}:
+            holders = [result for result in results if key in result]
+            for holder, part in zip(holders, with_maps([h[key] for h in holders]), strict=True):
+                holder[key] = part
+        return results
+    results = []
+    for version in versions:
+        if isinstance(version, list):
+            version = [with_maps([item])[0] for item in version]
+        elif isinstance(version, dict):
+            (version,) = with_maps([version])
+        results.append(version)
+    return results
+
+
+def is_record(value: dict[str, Any]) -> bool:
+    return value.keys().isdisjoint(("#bigint", "#tup", "#set", "#map"))
+
+
+def needs_map(value: dict[str, Any]) -> bool:
+    """Return whether an ITF value is a record that itf-py cannot turn into a named tuple."""
+    if value.keys() == {"tag", "value"}:  # it would take this for a variant, named by the tag
+        names = value["value"] if isinstance(value["value"], dict) else ()
+        return not all(map(is_field_name, (value["tag"], *names)))
+    return is_record(value) and not all(map(is_field_name, value))
+
+
+def is_field_name(name: object) -> bool:
+    return isinstance(name, str) and name.isidentifier() and not iskeyword(name) and name[0] != "_"
+
+
+def as_map(record: dict[str, Any]) -> dict[str, Any]:
+    """Return an ITF record as a map. So are the parts that need one, without their old keys."""
+
+    def convert(value: Any) -> Any:
+        if isinstance(value, list):
+            return [*map(convert, value)]
+        if not isinstance(value, dict):
+            return value
+        return as_map(value) if needs_map(value) else {k: convert(v) for k, v in value.items()}
+
+    return {"#map": [[name, convert(value)] for name, value in record.items()]}
 
 
 def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:

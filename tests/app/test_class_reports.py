@@ -3,6 +3,7 @@
 import json
 from dataclasses import dataclass, replace
 
+import itf_py
 import pytest
 
 from roamcheck import ModelError, Network, Node, Tell, check, load, replay, search
@@ -12,6 +13,7 @@ from roamcheck.checker import check as pipeline
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.paths import diff_paths, prefixes
 from roamcheck.checker.traces.replay import Execution, build_trace, path_in
+from support.class_nodes import Program
 from support.commands import roamcheck as command
 
 SOURCE = """
@@ -151,6 +153,35 @@ def test_exports_describe_messages(result, model, tmp_path, form):
     assert run.returncode == 0
     assert "ORDER" in run.stdout
     assert ("<ORDER>" in run.stdout) == (form == "shiviz")
+
+
+@pytest.mark.parametrize(
+    ("value", "read"),
+    [
+        ("Tagged('two words', 1)", lambda x: x["value"]),
+        ("Tagged('word', 1)", lambda x: x["value"]),
+        ("[Hidden(Hidden(1))]", lambda x: x[0]["_part"]["_part"]),
+        ("{Hidden(1)}", lambda x: next(iter(x))["_part"]),
+    ],
+)
+def test_itf_py_reads_records_that_no_named_tuple_can_hold(tmp_path, value, read):
+    module = (
+        "@dataclass(frozen=True)\nclass Tagged:\n    tag: str\n    value: int\n"
+        "@dataclass(frozen=True)\nclass Hidden:\n    _part: object"
+    )
+    program = Program(f"self.x = {value}", module=module, invariant="node.n < 1")
+    trace = program.check(tmp_path)["invariant"].trace
+    states = itf_py.trace_from_json(json.loads(export.itf(trace))).states
+    assert read(states[0].values["node"].node.x) == 1
+
+
+def test_itf_has_a_running_timer_as_a_field_and_for_itf_py(tmp_path):
+    members = "def timeout(self, timer): pass"
+    program = Program(receive="self.set_timer('t', 1)", members=members, invariant="node.n < 1")
+    data = json.loads(export.itf(program.check(tmp_path)["invariant"].trace))
+    assert data["states"][1]["node"]["node"]["timer t"] == "running"
+    nodes = [state.values["node"].node for state in itf_py.trace_from_json(data).states]
+    assert nodes == [{"n": 0}, {"n": 1, "timer t": "running"}]
 
 
 def test_itf_and_json_keep_the_data(result):

@@ -12,7 +12,7 @@ from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
-from roamcheck.model.compiler.properties import partially_applied_properties
+from roamcheck.model.compiler.properties import doubtful_pairs, partially_applied_properties
 from roamcheck.model.interface import Model, StepKind
 
 if TYPE_CHECKING:
@@ -39,6 +39,9 @@ def network_warnings(
         yield from coverage_warnings(model, exploration)
     if compiler is not None:
         yield from map(Caveat, compiler.handler_warnings())
+        for name, scope in doubtful_pairs(compiler):
+            if name in verdicts and path_of(verdicts[name]):
+                yield f"{name} was {scope}"
     if lowering is not None:
         yield from lowering.cost_notes()
         # These warn of missed violations, which is moot if every property has a trace.

@@ -9,16 +9,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from dis import get_instructions
-from functools import lru_cache, partial
+from functools import partial
 from inspect import Parameter, signature, unwrap
 from itertools import product
-from types import CodeType
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
-from roamcheck.nodes.analysis.bytecode import returns_value
+from roamcheck.nodes.analysis.none_results import none_is_success
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.snapshot import PropertyCall, node_class, unpack
 from roamcheck.nodes.violation import Violation
@@ -135,22 +133,21 @@ def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
     ]
 
 
-def require_paired(
-    compiler: NetworkCompiler, trigger: PropertyFunction, response: PropertyFunction
-) -> None:
-    """Refuse a leads-to property in which two names may or may not mean the same node."""
-    before = dict(class_parameters(compiler, trigger))
-    after = dict(class_parameters(compiler, response))
-    for old, new in product(before, after):
-        if old in after or new in before:
+def doubtful_pairs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
+    """Yield the leads-to properties in which two names may mean one node, each with a warning."""
+    for name, (kind, funcs) in declared_properties(compiler.net):
+        if kind is not PropertyKind.LEADS_TO:
             continue
-        if set(nodes_of_class(compiler, before[old])) & set(nodes_of_class(compiler, after[new])):
-            first = function_label(trigger)
-            second = function_label(response)
-            raise ModelError(
-                f"{first} leads to {second}: is {new!r} the same node as {old!r}? If so, give them"
-                f" one name; if not, give {second} both parameters"
-            )
+        before, after = (dict(class_parameters(compiler, func)) for func in funcs)
+        for old, new in product(before, after):
+            may_be_old = set(nodes_of_class(compiler, before[old]))
+            is_unpaired = old not in after and new not in before
+            if is_unpaired and may_be_old.intersection(nodes_of_class(compiler, after[new])):
+                yield (
+                    name,
+                    f"checked both with {new!r} as the node {old!r} and as another; to mean one"
+                    f" node, use one name, and to mean two, give {function_label(funcs[1])} both",
+                )
 
 
 def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> list[tuple[str, type]]:
@@ -183,15 +180,16 @@ def instantiate(
 ) -> Iterator[Predicate]:
     """Yield each function's predicate for every assignment of distinct nodes to class parameters.
 
-    An assignment applies only to executions in which its nodes have those classes.
+    An assignment applies only to executions in which its nodes have those classes. A parameter that
+    only the trigger has and one that only the response has may or may not mean the same node, so
+    both cases are checked.
 
     A class parameter is one that is annotated with a node class and ranges over its nodes. `funcs`
     is one function, or the trigger and response of a leads-to property. A `property_kind` of None
     marks a state constraint.
     """
     params = class_parameters(compiler, *funcs)
-    if property_kind is PropertyKind.LEADS_TO:
-        require_paired(compiler, *funcs)
+    params_by_func = [dict(class_parameters(compiler, func)) for func in funcs]
     changing = compiler.changing_nodes
     candidates = {
         name: dict.fromkeys([*nodes_of_class(compiler, kind), *changing]) for name, kind in params
@@ -200,7 +198,8 @@ def instantiate(
         PropertyReads(compiler, func, required_parameters(func), function_label(func))
         for func in funcs
     ]
-    for names in product(*candidates.values()):
+    # A counterexample is for the first assignment that fails, so those of distinct nodes lead.
+    for names in sorted(product(*candidates.values()), key=has_repeats):
         chosen = dict(zip(candidates, names, strict=True))
         classes = [(chosen[name], kind) for name, kind in params]
         # By initial state, whether the chosen nodes have the required classes.
@@ -209,8 +208,9 @@ def instantiate(
             for nodes in compiler.initial_nodes
         ]
         fits_later = not any(fits) and any(v in changing for v in names)
-        # Skip an assignment that repeats a node, or that can never fit.
-        if len(set(names)) < len(names) or not (any(fits) or fits_later):
+        # Skip an assignment that gives a function one node twice, or that can never fit.
+        is_repeated = any(has_repeats([chosen[name] for name in own]) for own in params_by_func)
+        if is_repeated or not (any(fits) or fits_later):
             continue
         for index, reads in enumerate(analyses):
             result = make_predicate(compiler, reads, chosen, property_kind)
@@ -221,6 +221,10 @@ def instantiate(
                 slots = [(compiler.slot[node], kind) for node, kind in classes]
                 result = guard_by_class(result, slots, OTHER_CLASS if is_false else None)
             yield result
+
+
+def has_repeats(names: Sequence[str]) -> bool:
+    return len(set(names)) < len(names)
 
 
 def guard_by_class(
@@ -352,12 +356,13 @@ def call_property(
         if net is not None and net.interruption is not None:
             raise net.interruption
     if not isinstance(result, RESULT_TYPES):
-        # A property that only uses `assert` passes by returning None.
-        code = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
-        if result is not None or property_kind is None or code is None or not only_asserts(code):
+        # A property passes by returning None if its assertions have the last word.
+        function = getattr(func, "func", func)
+        may_pass = result is None and property_kind is not None
+        if not (may_pass and none_is_success(function, partial(func, **arguments))):
             raise ModelError(
                 f"{function_label(func)} returned {result!r}; a property must return True, False"
-                " or a text that describes the violation, or use assert and never return a value"
+                " or a text that describes the violation, or end with an assert"
             )
         result = True
     return result
@@ -385,22 +390,6 @@ def to_violation(
         (bindings[name], stable_str(node)) for name, node in arguments.items() if name != "net"
     ]
     return Violation(result or description(func), tuple(node_texts), describes_failure=bool(result))
-
-
-@lru_cache(256)
-def only_asserts(code: CodeType) -> bool:
-    """Return whether None means success. Beside other results, it is a forgotten `return`."""
-    return has_assert(code) and not returns_value(code)
-
-
-def has_assert(code: CodeType) -> bool:
-    """Return whether a function can raise AssertionError itself; `python -O` removes asserts."""
-    # The opcode, or else a name, refers to AssertionError. A constant only mentions it.
-    return any(
-        instruction.opname == "LOAD_ASSERTION_ERROR" or "AssertionError" in instruction.argrepr
-        for instruction in get_instructions(code)
-        if instruction.opname != "LOAD_CONST"
-    )
 
 
 def description(func: Any) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dis import EXTENDED_ARG, get_instructions, opmap
-from itertools import pairwise
 from types import CodeType
 
 LOAD_GLOBAL = opmap["LOAD_GLOBAL"]
@@ -40,22 +39,6 @@ def imports(code: CodeType) -> Iterator[tuple[str, tuple[str, ...], int]]:
     for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
         if step.opname == "IMPORT_NAME":
             yield step.argval, members.argval or (), level.argval
-
-
-def returns_value(code: CodeType) -> bool:
-    """Return whether a function may return anything but the constant None."""
-    for previous, step in pairwise(get_instructions(code)):
-        if step.opname == "RETURN_CONST":
-            is_none = step.argval is None
-        elif step.opname == "RETURN_VALUE":
-            # A jump may arrive with another value than the one that was just loaded.
-            is_constant = previous.opname in CONSTANT_LOADS and not step.is_jump_target
-            is_none = is_constant and previous.argrepr == "None"
-        else:
-            continue
-        if not is_none:
-            return True
-    return False
 
 
 def argument_count(code: CodeType, offset: int) -> int:

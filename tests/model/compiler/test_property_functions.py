@@ -1,7 +1,8 @@
 """What a property function sees of the nodes, and what its result means."""
 
 from dataclasses import dataclass
-from functools import partial
+from functools import partial, wraps
+from inspect import getsource
 from operator import is_
 from types import SimpleNamespace
 
@@ -47,23 +48,94 @@ def pair(kind, **properties):
     return Network({"a": kind(), "b": kind()}, moves=BOTH, **properties)
 
 
-def test_none_is_refused_from_a_property_that_also_returns_values():
-    def answered(a):
-        assert len(a.log) <= 1
-        if a.log:
+def forgets_false(a):
+    assert len(a.log) <= 1
+    if a.log:
+        return True
+
+
+def forgets_false_before_an_assert(a, b):
+    if a.log:
+        if b.log:
+            return True
+    else:
+        assert len(b.log) <= 1
+
+
+def searches_in_vain(net):
+    for node in net.nodes.values():
+        assert len(node.log) <= 1
+        if node.log:
             return True
 
-    with pytest.raises(ModelError, match="answered returned None"):
-        check(pair(Replica, always=[answered]))
+
+def computes_none(a):
+    if a.log:
+        return {}.get(a.log[0])
+    assert not a.log
 
 
-def test_none_passes_in_a_property_that_only_asserts():
-    def short(a):
-        if not a.log:
-            return
-        assert len(a.log) == 1
+def only_asserts(a):
+    if not a.log:
+        return
+    assert len(a.log) == 1
 
-    check(pair(Replica, always=[short])).assert_holds()
+
+def returns_early(a):
+    if not a.log:
+        return True
+    assert len(a.log) == 1
+
+
+def computes_early(a, b):
+    if not a.log:
+        return all(entry == "y" for entry in b.log)
+    for entry in b.log:
+        assert entry not in a.log
+
+
+def returns_only_failures(net):
+    for name, node in net.nodes.items():
+        assert len(node.log) <= 1
+        if "z" in node.log:
+            return f"{name} has z"
+    return "a is down" if net.down else None
+
+
+# Compiled from source, since pytest rewrites the assertions of this module.
+def as_written(function):
+    namespace = {}
+    exec(getsource(function), namespace)
+    return namespace[function.__name__]
+
+
+@pytest.mark.parametrize(
+    "prop", [forgets_false, forgets_false_before_an_assert, searches_in_vain, computes_none]
+)
+def test_none_is_refused_if_it_may_mean_false(prop):
+    for version in (prop, as_written(prop)):
+        with pytest.raises(ModelError, match=f"{prop.__name__} returned None"):
+            check(pair(Replica, always=[version]))
+
+
+@pytest.mark.parametrize(
+    "prop", [only_asserts, returns_early, computes_early, returns_only_failures]
+)
+def test_none_passes_if_assertions_have_the_last_word(prop):
+    check(pair(Replica, always=[prop, as_written(prop)])).assert_holds()
+
+
+def test_a_result_that_a_decorator_drops_is_not_a_success():
+    def unanswered(a):
+        assert len(a.log) <= 1
+        if a.log:
+            return False
+
+    dropping = wraps(unanswered)(lambda **nodes: unanswered(**nodes) or None)
+    with pytest.raises(ModelError, match="unanswered returned None"):
+        check(pair(Replica, always=[dropping]))
+    passing_on = wraps(unanswered)(lambda **nodes: unanswered(**nodes))
+    check(pair(Replica, always=[passing_on])).assert_violated("unanswered")
 
 
 @engines
@@ -163,15 +235,20 @@ def test_equal_frozen_nodes_are_different_objects(engine):
     check(network, engine=engine).assert_violated("in_net", "as_parameters", "with_constant")
 
 
-def test_leads_to_refuses_names_that_may_mean_one_node():
+@pytest.mark.parametrize(
+    ("moves", "holds"), [(BOTH, True), ([Tell("a", "x")], False), ([Tell("b", "y")], False)]
+)
+def test_leads_to_checks_both_meanings_of_different_names(moves, holds):
     def waits(p: Process):
-        return p.phase == "idle"
+        return p.phase == "waiting"
 
     def enters(process: Process):
         return process.phase == "critical"
 
-    with pytest.raises(ModelError, match="is 'process' the same node as 'p'"):
-        check(pair(Process, leads_to=[(waits, enters)]))
+    nodes = {"a": Process("waiting"), "b": Process()}
+    result = check(Network(nodes, moves=moves, leads_to=[(waits, enters)]))
+    (result.assert_holds if holds else result.assert_violated)("waits leads to enters")
+    assert any("both with 'process' as the node 'p'" in w for w in result.warnings) != holds
 
 
 @dataclass(frozen=True)

@@ -27,7 +27,7 @@ from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE
 from roamcheck.model.interface import Model, State
-from roamcheck.nodes.values.identity import SCALARS, canonical
+from roamcheck.nodes.values.identity import SCALARS, canonical, former_canonical
 from roamcheck.nodes.values.snapshot import Digested
 from roamcheck.nodes.violation import Violation
 
@@ -72,7 +72,10 @@ class NetworkRecording(Recording):
             return number < len(portable) and portable[number] == portable_digest(state)
         exact = self.inputs.get("exact_digests") or ()
         if number < len(exact):
-            return exact[number] == exact_digest(state) and super().has_state(number, state)
+            # Release 0.2 wrote no "python", and missed some state, such as a datetime's fold.
+            encode = canonical if "python" in self.inputs else former_canonical
+            is_exact = exact[number] == short_hash(encode(without_origin(state)))
+            return is_exact and super().has_state(number, state)
         as_stored = short_hash(self.text_by_equality(without_origin(state)).encode())
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 

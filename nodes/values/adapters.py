@@ -336,10 +336,20 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
         raise TypeError("pickled by name or with a custom setter")
     constructor, arguments, state, items, pairs = (*parts, None, None, None)[:5]
     content = constructor, arguments, state, tuple(items or ()), tuple(pairs or ())
+    if base.__name__ == "ndarray" and not value.flags.writeable:  # a copy would be writable
+        content = read_only_array, (constructor, arguments, state), None, (), ()
     # Pickle forgets that a NumPy view shares memory, so add its owner and its place there.
     if base.__name__ == "ndarray" and not isinstance(value.base, bytes | None):
         return *content, value.base, buffer_offset(value, value.base), value.strides
     return content
+
+
+def read_only_array(constructor: Callable[..., Any], arguments: Any, state: Any) -> Any:
+    """Rebuild a NumPy array from its pickled parts, and forbid writing to it."""
+    value = constructor(*arguments)
+    value.__setstate__(state)
+    value.flags.writeable = False
+    return value
 
 
 def without_deprecation(base: type) -> AbstractContextManager[None]:

@@ -11,13 +11,15 @@ process. Control characters mark the special parts of an encoding; strings have 
 
 from __future__ import annotations
 
+import gc
 import re
 import sys
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
-from enum import Enum
+from datetime import datetime, time
+from enum import Enum, Flag
 from functools import cache, cached_property, partial
 from itertools import count
 from operator import attrgetter, is_
@@ -33,17 +35,23 @@ from types import (
 )
 from typing import Any, TypeVar
 
+from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.errors import ModelError
 
 T = TypeVar("T")
 Encoder = Callable[[Any], str]
+Reader = Callable[[Any], object]
 
 SERIAL = re.compile("\0[^\1]*\1")
 MUTABLE = "\2"  # occurs in the encoding of a value with a part that can change
 SET = "\3"  # occurs in the encoding of a value that contains a frozenset
+HIDDEN = "\4{}\5"  # encloses the state that a value's usual encoding misses
+INNERMOST_HIDDEN = re.compile(b"\4[^\4\5]*\5")
+MAY_HIDE = HIDDEN.format(MUTABLE)  # there is no such state yet, but there is room for it
 CACHE_BYTES = 1 << 23
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
+PICKLING_HOOKS = ("__reduce__", "__reduce_ex__", "__getstate__")
 PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
 
 referents: dict[str, Any] = {}  # by serial; keeps the objects alive, so no address is reused
@@ -102,7 +110,16 @@ def serialized_as(tag: str) -> Callable[[T], T]:
 
 def canonical(value: Any) -> bytes:
     """Return the encoding that is the same in every process, for digests and fingerprints."""
-    return SERIAL.sub("", identity(value)).encode("ascii", "backslashreplace")
+    text = SERIAL.sub("", identity(value)).replace(MAY_HIDE, "")
+    return text.encode("ascii", "backslashreplace")
+
+
+def former_canonical(value: Any) -> bytes:
+    """Return `canonical` as release 0.2 computed it, without hidden state, for stored traces."""
+    encoding = canonical(value)
+    while INNERMOST_HIDDEN.search(encoding):
+        encoding = INNERMOST_HIDDEN.sub(b"", encoding)
+    return encoding
 
 
 def clear_cache() -> None:
@@ -315,6 +332,101 @@ def _encoder(kind: Any) -> Encoder:
     """Choose the function that encodes instances of a class as text for state comparison."""
     if issubclass(kind, type):
         return _reference
+    encode = _usual_encoder(kind)
+    readers = [*_hidden_readers(kind)]
+    if not readers:
+        return encode
+    _dict_records.discard(kind)
+    mark = MUTABLE if _has_added_attributes(kind) else ""
+
+    def encode_hidden(value: Any) -> str:
+        parts = [read(value) for read in readers]
+        text = mark + (_sequence(parts) if any(parts) else "")
+        return text and HIDDEN.format(text)
+
+    return lambda value: encode(value) + _acyclic(encode_hidden, value)
+
+
+def _hidden_readers(kind: Any) -> Iterator[Reader]:
+    """Yield functions that read what `_usual_encoder` misses. A false result stands for nothing.
+
+    That encoder trusts iteration and pickling, which a subclass may override, and which leave out
+    some state even in the standard library.
+    """
+    if issubclass(kind, datetime | time):
+        yield attrgetter("fold")
+    elif kind is MappingProxyType:  # a lookup may depend on more than the items
+        yield lambda proxy: [part for part in gc.get_referents(proxy) if type(part) is not dict]
+    elif issubclass(kind, Enum):
+        if not issubclass(kind, Flag) and not is_standard(kind._missing_):
+            # The members that `_missing_` creates may share a name.
+            yield lambda m: kind._member_map_.get(m._name_) is not m and (m._value_,)
+        return
+    elif kind.__name__ == "ndarray" and kind.__module__ == "numpy":
+        yield lambda array: not array.flags.writeable
+    # Only the user's subclasses are searched, since a library may keep caches in its own.
+    if not _is_user_class(kind) or kind.__eq__ is object.__eq__:
+        return
+    if issubclass(kind, dict):
+        if any(_overrides(kind, name) for name in ("__iter__", "values")):
+            yield lambda mapping: [*dict.items(mapping)]
+    elif issubclass(kind, list | deque | bytearray) and _overrides(kind, "__iter__"):
+        yield lambda items: [*_standard_base(kind).__iter__(items)]
+    if issubclass(kind, BaseException):
+        yield lambda error: _standard_base(kind).__reduce__(error)[1]
+        yield lambda error: [e for e in (error.__cause__, error.__context__) if e is not None]
+    elif _is_library_value(kind):
+        is_bypassed = is_dataclass(kind) or any(_overrides(kind, hook) for hook in PICKLING_HOOKS)
+        if is_bypassed and _standard_base(kind) is not object:
+            yield lambda value: _standard_base(kind).__reduce__(value)[1:3]
+        if _has_added_attributes(kind):
+            yield _added_attributes
+
+
+def _is_user_class(kind: type) -> bool:
+    is_dynamic = kind.__module__ in ("types", "abc") and not is_standard(kind)
+    return is_dynamic or module_origin(kind.__module__) is Origin.USER
+
+
+def _standard_base(kind: Any) -> Any:
+    """Return the nearest standard base class that has a `__reduce__` or content of its own."""
+    bases = (base for base in kind.__mro__ if is_standard(base))
+    return next(base for base in bases if "__reduce__" in vars(base) or base in CONTENTS)
+
+
+def _is_library_value(kind: Any) -> bool:
+    """Return whether a class derives from one such as Decimal, which is read by pickling it."""
+    if issubclass(kind, (*CONTENTS, Enum)):
+        return False
+    return _standard_base(kind) is not object or (_is_opaque(kind) and not is_dataclass(kind))
+
+
+def _overrides(kind: Any, method: str) -> bool:
+    return any(method in vars(base) and not is_standard(base) for base in kind.__mro__)
+
+
+def _has_added_attributes(kind: Any) -> bool:
+    """Return whether a class of the user gives a library value room for attributes."""
+    if not _is_user_class(kind) or not _is_library_value(kind):
+        return False
+    return not is_dataclass(kind) and bool(kind.__dictoffset__ or _layout(kind)[0])
+
+
+def _added_attributes(value: Any) -> list[tuple[str, Any]]:
+    """Return a value's attributes, except the slots of standard classes, which may be caches."""
+    inherited = {name for base in type(value).__mro__ if is_standard(base) for name in vars(base)}
+    return sorted(item for item in attributes(value).items() if item[0] not in inherited)
+
+
+def _is_opaque(kind: Any) -> bool:
+    """Return whether a class may compare by state that is not in its attributes, like Decimal."""
+    bases = [base for base in kind.__mro__[:-1] if "__eq__" in vars(base)]
+    if any(is_standard(base) and base.__module__ != "collections.abc" for base in bases):
+        return True
+    return not (kind.__dictoffset__ or hasattr(kind, "__slots__"))
+
+
+def _usual_encoder(kind: Any) -> Encoder:
     tag = _reference(kind)
     if issubclass(kind, Enum):  # a combination of flags may have no name
         return lambda value: f"{tag}.{identity(value._name_ or value._value_)}"
@@ -324,11 +436,7 @@ def _encoder(kind: Any) -> Encoder:
             return _reference
         encode = _instance_encoder(kind)
         return lambda value: encode(value) + _reference(value)
-    # An opaque class may compare by state that is not in its attributes, as Decimal does.
-    bases = [base for base in kind.__mro__[:-1] if "__eq__" in vars(base)]
-    is_opaque = any(is_standard(base) and base.__module__ != "collections.abc" for base in bases)
-    is_opaque |= not (kind.__dictoffset__ or hasattr(kind, "__slots__"))
-    if is_opaque and not issubclass(kind, tuple(CONTENTS)) and not is_dataclass(kind):
+    if _is_opaque(kind) and not issubclass(kind, tuple(CONTENTS)) and not is_dataclass(kind):
         mark = MUTABLE if kind.__hash__ is None else ""
         return partial(_acyclic, lambda value: mark + tag + _reduced(value))
     return _instance_encoder(kind)

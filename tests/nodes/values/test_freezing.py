@@ -376,3 +376,16 @@ def test_random_graphs_keep_types_values_and_sharing(count):
         thawed = thaw(form, references)
         assert outline(thawed, {}) == outline(graph, {}), seed
         assert freeze(thawed, references).form == form, seed
+
+
+def test_read_only_array_stays_read_only():
+    import numpy as np
+
+    references = References()
+    array = np.zeros(2)
+    writable = freeze(array, references)
+    array.flags.writeable = False
+    frozen = freeze(array, references)
+    assert frozen.form != writable.form
+    assert frozen.is_thawable
+    assert not thaw(frozen.form, references).flags.writeable

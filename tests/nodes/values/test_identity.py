@@ -2,15 +2,16 @@
 
 import json
 import re
-from collections import OrderedDict, namedtuple
+from collections import OrderedDict, defaultdict, namedtuple
 from dataclasses import InitVar, dataclass, field, make_dataclass, replace
-from datetime import date, timedelta
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from enum import IntEnum, IntFlag, StrEnum
+from enum import Enum, IntEnum, IntFlag, StrEnum
 from fractions import Fraction
 from functools import cached_property, partial
 from ipaddress import ip_address, ip_network
 from pathlib import PurePosixPath
+from types import MappingProxyType
 from typing import Any
 from uuid import UUID
 
@@ -23,7 +24,7 @@ from roamcheck import ALL, Change, Network, Note, Tell
 from roamcheck.checker.engines.distributed.codec import ValueCodec
 from roamcheck.checker.traces import network_format
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
-from roamcheck.nodes.values.identity import canonical, clear_cache, identity
+from roamcheck.nodes.values.identity import canonical, clear_cache, former_canonical, identity
 
 Commit, Abort = namedtuple("Commit", "txn"), namedtuple("Abort", "txn")
 Level, Word, Bits = IntEnum("Level", "LOW"), StrEnum("Word", "a"), IntFlag("Bits", "X")
@@ -53,7 +54,67 @@ class AlwaysEqual:
         return 0
 
 
+class Price(Decimal):
+    def __new__(cls, amount, currency=None):
+        price = super().__new__(cls, amount)
+        if currency:
+            price.currency = currency
+        return price
+
+
+class Rounded(Decimal):
+    def __reduce__(self):
+        return Rounded, (round(self),)
+
+
+class Code(Enum):
+    OK = 0
+
+    @classmethod
+    def _missing_(cls, value):
+        member = object.__new__(cls)
+        member._name_ = "UNKNOWN"
+        member._value_ = value
+        return member
+
+
+class Timeout(Exception):
+    def __eq__(self, other):
+        return type(other) is Timeout
+
+    def __hash__(self):
+        return 0
+
+
+@dataclass(frozen=True, init=False)
+class Deadline(date):
+    pass
+
+
+class Unlisted(list):
+    def __iter__(self):
+        return iter(())
+
+
+class Sorted(dict):
+    def __iter__(self):
+        return iter(sorted(self.keys()))
+
+    def values(self):
+        return map(self.get, self)
+
+
 PAIRS = {
+    "fold": (datetime(2020, 1, 1), datetime(2020, 1, 1, fold=1)),
+    "fold of a time": (time(1), time(1, fold=1)),
+    "attribute of a decimal": (Price(1, "EUR"), Price(1, "USD")),
+    "own pickling": (Rounded("1.1"), Rounded("1.2")),
+    "missing members": (Code(1), Code(2)),
+    "arguments of an exception": (Timeout(1), Timeout(2)),
+    "dataclass with a library base": (Deadline(2020, 1, 1), Deadline(2020, 1, 2)),
+    "own iteration": (Hidden(Unlisted([1])), Hidden(Unlisted([2]))),
+    "own order": (Hidden(Sorted(a=1, b=2)), Hidden(Sorted(b=2, a=1))),
+    "proxied factory": tuple(Hidden(MappingProxyType(defaultdict(f))) for f in (int, list)),
     "named tuples": (Commit(1), Abort(1)),
     "tuple": ((1,), Commit(1)),
     "bool": (1, True),
@@ -263,3 +324,16 @@ def test_trace_shows_a_change_between_equal_values_of_different_types():
     net = Network({"keeper": Keeper(Commit(1))}, moves=[Tell("keeper", Abort(1))])
     trace = roamcheck.check(replace(net, always=[never_aborts]))["never_aborts"].trace
     assert "value Commit(txn=1) → Abort(txn=1)" in str(trace)
+
+
+def test_hidden_state_changes_no_other_encoding():
+    before, after = PAIRS["fold"]
+    assert canonical(before) == former_canonical(before) == former_canonical(after)
+    assert canonical(Price(1)) == former_canonical(Price(1, Price(2, "EUR")))
+
+
+def test_attribute_that_a_decimal_gains_is_noticed():
+    price = Price(1)
+    before = identity(price)
+    price.currency = "EUR"
+    assert identity(price) != before

@@ -159,6 +159,9 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate:
     `file` only completes the cache key, since code objects from different files can be equal.
     """
     starts_loop = code.co_code[offset] == GET_ITER
+    if code.co_code[offset] == opmap["CALL"]:
+        # From Python 3.15 on, a generator expression starts its loop in the call that creates it.
+        starts_loop = any(isinstance(node, ast.GeneratorExp) for node, _ in syntax_at(code, offset))
     for node, parents in syntax_at(code, offset):
         parent = parents[node]
         # The position is that of the iterable alone, so move up to its loop or comprehension.

@@ -5,25 +5,36 @@ Its results match the reference explorer's wherever the switch happens.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import cached_property
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import RebuildModel
 
-from .handover import Handover, hand_over_by
+from .handover import Handover, hand_over_by, state_bytes
 from .memoized.engine import MemoizedSearch
 from .memoized.growth import fastest_growing, with_growth_note
-from .memoized.partial_order.trial import ReductionTrial, is_reducible
+from .memoized.partial_order.trial import (
+    ReductionTrial,
+    finish_reduced,
+    is_decided,
+    is_reducible,
+    is_too_large,
+)
 from .memoized.resumption import resume_or_start, suspend, task
 
 if TYPE_CHECKING:
     from .compiled.storage.checkpoint import Checkpoint
 
 COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
+MAX_TRIAL_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
+NO_CHECKPOINT = "no checkpoint was written: the reduced search was too short to need one"
 
 
 def explore(
@@ -42,17 +53,29 @@ def explore(
 ) -> Exploration:
     """Explore `model` and return a verdict for each property, like `reference.explore`.
 
-    The options are those of `compiled.engine.explore`. Small models are never reduced.
-    `max_memory`, `checkpoint` and `debug` select the compiled engine from the start. Raises
-    EngineSetupError.
+    The options are those of `compiled.engine.explore`. Small models are never reduced. The kernels
+    reduce scenarios, and `memoized.partial_order` networks. `max_memory`, `checkpoint` and `debug`
+    select the compiled engine from the start, unless a short reduced search decides a network.
+    Raises EngineSetupError.
     """
-    began, phase = monotonic(), PythonPhase(model, (max_states, max_depth, first), reduce)
+    began = monotonic()
+    phase = PythonPhase(model, (max_states, max_depth, first), reduce and is_reducible(model))
+    is_network = not model.declares_quiescence
+    notes: tuple[str, ...] = ()
     if (max_memory is None and checkpoint is None and not debug) or needs_python(model):
         # If a network's search takes long, log once what makes its state space grow.
-        if not model.declares_quiescence:
+        if is_network:
             observe = with_growth_note(observe, phase.diagnose)
         if (final := phase.run(Handover(always_compiles=workers > 1), observe)) is not None:
-            return phase.with_diagnosis(final)
+            return replace(phase.conclude(final, observe), seconds=monotonic() - began)
+    elif is_network and phase.reduce and not debug:
+        if (final := phase.try_reduction(max_memory, checkpoint, observe)) is not None:
+            return phase.conclude(final, observe)
+        option = "--max-memory" if checkpoint is None else "--checkpoint"
+        notes = (
+            f"partial-order reduction was not applied: with {option}, it is used only if it"
+            " finishes quickly",
+        )
     try:
         with defer_interrupts():  # an interrupted import would leave numba half loaded
             from .compiled import engine as compiled  # slow to import
@@ -76,7 +99,9 @@ def explore(
         if phase.partial is None:
             raise
         result = replace(phase.partial, interrupted=True)
-    return replace(phase.with_diagnosis(result), seconds=monotonic() - began)
+    if result.counts.states > COMPILE_THRESHOLD:
+        result = replace(result, notes=notes)
+    return replace(phase.conclude(result, observe), seconds=monotonic() - began)
 
 
 def needs_python(model: Model) -> bool:
@@ -90,11 +115,19 @@ class PythonPhase:
 
     model: Model
     limits: tuple[int | None, int | None, bool]  # max_states, max_depth, first
-    reduce: bool
+    reduce: bool  # whether partial-order reduction is allowed and sound
     search: MemoizedSearch | None = None
     partial: Exploration | None = None  # the result at the hand-over
     growth: str = ""  # describes the part of the state that keeps taking new values
     discovered: int = 0  # the states at the hand-over, which may have been before a rebuild
+
+    @cached_property
+    def learned(self) -> dict[Any, Any]:
+        """The decisions about this search, which outlive a rebuild that only adds steps."""
+        shared = {} if self.model.hints.learned is None else self.model.hints.learned
+        key = (PythonPhase, self.limits, self.reduce, task(self.model))
+        decisions: dict[Any, Any] = shared.setdefault(key, {})
+        return decisions
 
     def run(
         self, handover: Handover, observe: Callable[[Progress], None] | None
@@ -102,20 +135,24 @@ class PythonPhase:
         """Return the final result, or None to hand over.
 
         To hand over is to leave the model to the compiled engine; `handover` decides when. The
-        decision is kept in `hints.learned`, so that a rebuilt model skips this phase.
+        decision is kept in `learned`, so that a rebuilt model skips this phase.
         """
-        model, key = self.model, (PythonPhase, self.limits, self.reduce, task(self.model))
-        learned = {} if model.hints.learned is None else model.hints.learned
-        if key in learned:
-            self.growth, self.reduce, self.discovered = learned[key]
+        model = self.model
+        learned = self.learned
+        if "hand-over" in learned:
+            self.growth, self.reduce, self.discovered = learned["hand-over"]
             return None
         search = self.search = resume_or_start(model, *self.limits)
         trial = ReductionTrial(handover, observe)
         self.schedule(search, trial, handover)
         result = search.explore(observe)
+        if trial.is_postponed:
+            learned["postponed"] = True
         # The trial of partial-order reduction has taken over from the plain search.
         if trial.reduced is not None:
-            return trial.result(search, result)
+            result = trial.result(search, result)
+            self.growth = "" if result.complete else fastest_growing(search)
+            return result
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
@@ -125,14 +162,47 @@ class PythonPhase:
             self.growth = fastest_growing(search)
         if result.interrupted or not search.hands_over:
             return result
-        # A reduction must not depend on whether the kernels happen to be cached.
+        # A scenario's reduction must not depend on whether the kernels happen to be cached.
         self.reduce &= search.on_milestone is not handover
         self.search, self.partial = None, result
         # The compiled engine starts from the initial states, so free the memory.
         search.ids.clear()
         search.states.clear()
         self.discovered = result.counts.states
-        learned[key] = self.growth, self.reduce, self.discovered
+        learned["hand-over"] = self.growth, self.reduce, self.discovered
+        return None
+
+    def try_reduction(
+        self,
+        max_memory: int | None,
+        checkpoint: Checkpoint | None,
+        observe: Callable[[Progress], None] | None,
+    ) -> Exploration | None:
+        """Return the result of a network's reduced search, or None to leave it to the kernels.
+
+        That search can neither spill nor be saved. So it counts only if it fits in `max_memory`,
+        and leaves nothing for a resumed search to do.
+        """
+        if "tried" in self.learned or (checkpoint is not None and checkpoint.is_stored()):
+            return None
+        search = resume_or_start(self.model, *self.limits)
+        max_states = sys.maxsize
+        if max_memory is not None:
+            max_states = int(max_memory * MAX_TRIAL_MEMORY / state_bytes(search))
+        if not 0 < COMPILE_THRESHOLD <= max_states:
+            return None
+        trial = ReductionTrial(lambda _: None, observe, max_states)
+        search.milestone = COMPILE_THRESHOLD
+        search.on_milestone = trial
+        result = trial.result(search, search.explore(None))
+        if result.failed is not None and isinstance(result.failed.cause, RebuildModel):
+            return result
+        if result.interrupted or trial.reduced is not None:
+            if checkpoint is None or result.interrupted:
+                return result
+            if is_decided(search, result) or result.failed is not None:
+                return replace(result, notes=(NO_CHECKPOINT,))
+        self.learned["tried"] = True
         return None
 
     def schedule(self, search: MemoizedSearch, trial: ReductionTrial, handover: Handover) -> None:
@@ -145,19 +215,27 @@ class PythonPhase:
         if needs_python(self.model):
             return
         search.milestone = COMPILE_THRESHOLD
-        may_reduce = self.reduce and is_reducible(self.model)
-        if may_reduce and self.model.declares_quiescence:
+        if self.reduce and self.model.declares_quiescence:
             hand_over_by(search, COMPILE_THRESHOLD)
         elif COMPILE_THRESHOLD:
-            is_untried = may_reduce and len(search.states) <= COMPILE_THRESHOLD
+            is_untried = self.reduce and len(search.states) <= COMPILE_THRESHOLD
             search.on_milestone = trial if is_untried else handover
 
     def diagnose(self) -> str:
         """Describe the part of the state that keeps taking new values."""
         return self.growth if self.search is None else fastest_growing(self.search)
 
-    def with_diagnosis(self, result: Exploration) -> Exploration:
-        return result if self.model.declares_quiescence else with_diagnosis(result, self.growth)
+    def conclude(
+        self, result: Exploration, observe: Callable[[Progress], None] | None
+    ) -> Exploration:
+        """Return the final result. A network that was too large gets its postponed reduction."""
+        if self.model.declares_quiescence:
+            return result
+        max_states, _, _ = self.limits
+        if "postponed" in self.learned and is_too_large(result, max_states):
+            self.search = None  # free its states
+            result = finish_reduced(MemoizedSearch(self.model, *self.limits), result, observe)
+        return with_diagnosis(result, self.growth)
 
 
 def with_diagnosis(result: Exploration, growth: str) -> Exploration:

@@ -129,7 +129,8 @@ def tabled_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -
         from .compiled.storage.checkpoint import Checkpoint  # loads numpy
         from .observations import Observations
 
-        inputs = checkpoint_inputs(builder, model, reduce, options.fingerprint_bits)
+        is_reduced = reduce and model.declares_quiescence  # the kernels reduce only scenarios
+        inputs = checkpoint_inputs(builder, model, is_reduced, options.fingerprint_bits)
         checkpoint = Checkpoint(
             Path(options.checkpoint), inputs, options.resume, Observations(model, builder)
         )

@@ -79,10 +79,7 @@ class Handover:
         work, previous = Work.of(search), self.previous
         self.previous = work
         rate = (work.saving() - previous.saving()) / (work.states - previous.states)
-        if (
-            rate > 0
-            and work.states * (STATE_BYTES + SLOT_BYTES * len(search.value_ids)) > MAX_BYTES
-        ):
+        if rate > 0 and work.states * state_bytes(search) > MAX_BYTES:
             return True
         gain = rate * remaining_states(search) + work.edges * EDGE_SECONDS
         gain -= LOAD_SECONDS + work.repetition()
@@ -97,6 +94,11 @@ class Handover:
         """Record what an empty cache has cost, so that repeated searches eventually compile."""
         if self.avoided_compiling and not search.hands_over:
             cache.add_lost_seconds(Work.of(search).saving() - LOAD_SECONDS)
+
+
+def state_bytes(search: MemoizedSearch) -> int:
+    """Estimate the memory that each state of the search takes."""
+    return STATE_BYTES + SLOT_BYTES * len(search.value_ids)
 
 
 def hand_over_by(search: MemoizedSearch, limit: int) -> None:

@@ -33,6 +33,7 @@ class Stats:
     transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
     unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
     growth: Growth | None = field(default=None, repr=False)
+    notes: tuple[str, ...] = field(default=(), repr=False)  # further lines of the summary
 
     @classmethod
     def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
@@ -57,6 +58,7 @@ class Stats:
             bounds=bounds if exploration.bounded else None,
             unfired=exploration.unfired,
             growth=exploration.growth,
+            notes=exploration.notes,
         )
 
     @property
@@ -109,7 +111,7 @@ class Stats:
             lines.append(
                 f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
             )
-        return lines
+        return [*lines, *self.notes]
 
     def to_json(self) -> dict[str, Any]:
         common = {

@@ -233,6 +233,7 @@ class Exploration:
     not_shortest: frozenset[str] = frozenset()
     growth: Growth | None = None  # None if the engine does not measure it
     bounded: bool = False  # the model's state constraint pruned a step or an initial state
+    notes: tuple[str, ...] = ()  # lines for the summary, on how the options limited the search
 
     @property
     def paths(self) -> dict[str, Counterexample]:

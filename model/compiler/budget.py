@@ -33,15 +33,15 @@ class BudgetCost:
 
     def __call__(self, budget: NetworkBudget) -> NetworkBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
-        # A Disabled states the condition that is required. It is permanent if it can never hold
-        # again. `budget.moves` lists the moves that have yet to happen.
+        # A Disabled states the condition that is required. `budget.moves` lists the moves that
+        # have yet to happen.
         if isinstance(self.resource, str):
             remaining = getattr(budget, self.resource)
             if not remaining:
-                return Disabled(f"the `{self.resource}` budget is not used up", permanent=True)
+                return Disabled(f"the `{self.resource}` budget is not used up")
             return replace(budget, **{self.resource: remaining - 1})
         if self.resource not in budget.moves:
-            return Disabled("the move has not happened yet", permanent=True)
+            return Disabled("the move has not happened yet")
         if self.after in budget.moves:
             return Disabled("the previous move in its list has happened")
         return replace(budget, moves=tuple(n for n in budget.moves if n != self.resource))

@@ -35,7 +35,6 @@ class ReductionHints:
         default_factory=dict
     )
     commute: Callable[[int, Any, Any], bool] = never_commute
-    seems_idle: Callable[[int, Any], bool] = lambda slot, value: value == ()  # guides a reduction
     # Where engines keep memo tables for the next search. Models share it if they differ only in the
     # number of steps per action. None: nothing is kept.
     learned: dict[Any, Any] | None = None

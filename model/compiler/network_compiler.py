@@ -30,8 +30,7 @@ from roamcheck.model.network import (
     Move,
     Network,
 )
-from roamcheck.nodes.errors import HandlerError, ModelError
-from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
 
@@ -42,7 +41,7 @@ from .dialling import Queue, parts_of, serve
 from .execution import Outcome, StepExecution
 from .faults.registry import FAULTS
 from .hints import ReductionHints
-from .layout import BUDGET, Accesses, has_tag, without_origin
+from .layout import BUDGET, Accesses, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
 from .start_orders import StartOrders
@@ -322,7 +321,6 @@ class NetworkCompiler(NetworkLayout):
         hints = ReductionHints(
             dynamic_footprints=self.factory.dynamic_footprints,
             commute=self.commute,
-            seems_idle=self.seems_idle,
         )
         return Model(
             name=name,
@@ -413,17 +411,3 @@ class NetworkCompiler(NetworkLayout):
                 "only some of the orders in which the nodes can start were tried, and a monitor or"
                 " an at_once link can tell them apart; let fewer nodes send in start()"
             )
-
-    def seems_idle(self, slot: int, value: Value) -> bool:
-        """Return whether a slot has no pending work. This only guides the reduction."""
-        if isinstance(value, NodeState):
-            try:
-                # A node's pending work is its timers. A crashed node is judged as if it were up.
-                return not self.timers(value if value.up else replace(value, up=True))
-            except HandlerError:
-                return False  # the node's timeout step reports it
-        name = self.names[slot]
-        # The tags mean: messages to return, an unnoticed disconnect, link requests, and ended TCP
-        # connections.
-        is_queue = name in self.channels or has_tag(name, "back", "fallen", "wish", "ended")
-        return not (is_queue and value)

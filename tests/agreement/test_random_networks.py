@@ -9,6 +9,7 @@ import pytest
 
 from roamcheck import ALL, Timing, check, replay, search, simulate
 from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import trial
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
 
@@ -122,7 +123,8 @@ def test_reference_memoized_and_compiled_engines_agree(seed):
 def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     safety = {"at_last": (), "leads_to": (), "rests": False}
     expected = verdicts(seed, **safety)
-    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
+    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
     assert statuses(check(random_network(seed, **safety))) == expected
 
 

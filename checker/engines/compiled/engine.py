@@ -25,7 +25,7 @@ from roamcheck.checker.verdicts.verdict import (
     count_by_action,
     decide_verdicts,
 )
-from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.interface import Model, PropertyKind, Slot, Value
 
 from .cycles.liveness import check_expanded, has_liveness
 from .cycles.quiescence import QuiescenceChecker
@@ -56,8 +56,8 @@ def explore(
 ) -> Exploration:
     """Explore `model` and return a verdict for each property, like `reference.explore`.
 
-    `wide` selects 128-bit fingerprints. `reduce` allows partial-order reduction on models with at
-    least `reduction_threshold` states; the result then lists the lassos and invariant
+    `wide` selects 128-bit fingerprints. `reduce` allows partial-order reduction on scenarios with
+    at least `reduction_threshold` states; the result then lists the lassos and invariant
     counterexamples that may not be shortest. Beyond `max_memory` bytes, data spills to disk.
     `debug` validates every step against its footprint and hints. Raises EngineSetupError.
     """
@@ -66,7 +66,7 @@ def explore(
     # If quiescence shows only after expansion, `QuiescenceChecker` and the cycle check take over
     # the other properties.
     safety_model = model if model.declares_quiescence else invariants_only(model)
-    reduce = reduce and is_reducible(model)
+    reduce = reduce and model.declares_quiescence and is_reducible(model)
 
     def new_search(*, reduce: bool, previous: CompiledSearch | None = None) -> CompiledSearch:
         search = CompiledSearch(
@@ -166,11 +166,16 @@ def invariants_only(model: Model) -> Model:
     Reachability goals become invariants, whose counterexamples are the witnesses.
     """
     invariants = tuple(
-        replace(prop, kind=PropertyKind.EVERY_STATE, violation_persists=False)
+        replace(prop, kind=PropertyKind.EVERY_STATE)
         for prop in model.properties
         if prop.kind in (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
     )
-    return replace(model, properties=invariants, idle=model.hints.seems_idle)
+    return replace(model, properties=invariants, idle=never_idle)
+
+
+def never_idle(slot: Slot, value: Value) -> bool:
+    """Keep the kernels from judging quiescence, which a network shows only when it is expanded."""
+    return False
 
 
 def count(search: CompiledSearch) -> Counts:
@@ -230,8 +235,6 @@ def build_result(
             shortest = {}
             unproved = frozenset(counterexamples)
         not_shortest |= unproved
-        if quiescence is not None and search.reexpanded:  # then the order is not breadth first
-            not_shortest |= frozenset(quiescence.violations)
         counterexamples.update(shortest)
 
     seconds = monotonic() - search.began

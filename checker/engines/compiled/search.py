@@ -377,7 +377,7 @@ class CompiledSearch(BatchExpander):
         """
         # After a failed step the per-range counts are stale. Liveness checks on networks use a
         # `RecordedGraph`.
-        if expansion.failed is not None or (self.quiescence is not None and self.reduction is None):
+        if expansion.failed is not None or self.quiescence is not None:
             return [], lambda: None
         rows = len(expansion.batch)
         candidates = expansion.candidates

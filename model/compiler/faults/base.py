@@ -89,5 +89,5 @@ def at_most(budget: float, singular: str, plural: str) -> str:
 
 
 def used_up(budget: str) -> Disabled:
-    """Return the result of a step whose budget is exhausted. Budgets never grow again."""
-    return Disabled(f"the `{budget}` budget is not used up", permanent=True)
+    """Return the result of a step whose budget is exhausted."""
+    return Disabled(f"the `{budget}` budget is not used up")

@@ -131,7 +131,7 @@ def early_trial(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 1_000)
 
 
-@pytest.mark.parametrize("options", [{}, {"max_memory": 1 << 30}], ids=["hand-over", "compiled"])
+@pytest.mark.parametrize("options", [{}, {"max_memory": 1 << 30}], ids=str)
 def test_depth_limit_after_a_restart_keeps_traces(options):
     network = payments(always=[charged_once], sometimes=[charged])
     assert_has_shortest_traces(check(network, max_depth=8, **options))
@@ -293,16 +293,18 @@ def test_trace_of_an_unfinished_reduced_search_is_kept(monkeypatch):
         return w0.jobs > 0 or w1.jobs == 0
 
     monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 75)
-    monkeypatch.setattr(compiled.CompiledSearch, "initialize", interrupt)
+    monkeypatch.setattr(auto.Handover, "is_worthwhile", interrupt)
     nodes = {f"w{i}": Worker() for i in range(8)}
-    result = check(Network(nodes, always=[has_work]), workers=2)
+    result = check(Network(nodes, always=[has_work]))
     assert (result["has_work"].status, result["has_work"].shortest) == ("violated", False)
 
 
+@pytest.mark.integration
 def test_interrupt_while_shortening_keeps_traces(monkeypatch):
     monkeypatch.setattr(compiled, "shorten", interrupt)
-    result = check(payments(always=[charged_once]), max_memory=1 << 30)
-    assert (result.stats.interrupted, result["charged_once"].status) == (True, "violated")
+    result = check("peers-b")
+    assert (result.stats.interrupted, result.stats.reductions) == (True, ("partial-order",))
+    assert result.traces
 
 
 @pytest.mark.parametrize(

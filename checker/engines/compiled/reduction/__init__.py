@@ -1,1 +1,1 @@
-"""Partial-order reduction with stubborn sets."""
+"""Partial-order reduction for scenarios, with stubborn sets from static hints."""

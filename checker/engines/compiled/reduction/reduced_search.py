@@ -9,8 +9,7 @@ expanded state. Otherwise a step could be postponed forever (the ignoring proble
 each SCC of reduced states is expanded fully and the search continues, until no such SCC remains.
 
 Afterwards, a small unreduced search shortens the counterexamples to invariants. Stubborn sets
-preserve only the shortest paths to states without enabled steps. Even a network's quiescent state,
-if it has a self-loop, may be found only through the proviso, by a longer path.
+preserve only the shortest paths to states without enabled steps.
 """
 
 from __future__ import annotations

@@ -87,6 +87,10 @@ class Manifest:
             raise CheckpointError(str(error)) from None
         return body if is_reusable else None
 
+    def is_stored(self) -> bool:
+        """Return whether the folder holds a checkpoint, of whatever search."""
+        return (self.folder / MANIFEST).exists()
+
     def write(self, body: Mapping[str, Any], durable: bool) -> None:
         """Replace the manifest atomically, with fsync if `durable`. Raises StoreError."""
         text = dumps({"about": self.about, **body})

@@ -27,10 +27,17 @@ class ReducedSearch(ReferenceSearch):
     """
 
     def __init__(
-        self, full: MemoizedSearch, sets: StubbornSets, max_states: int, max_depth: int | None
+        self,
+        full: MemoizedSearch,
+        sets: StubbornSets,
+        max_states: int,
+        max_depth: int | None,
+        may_give_up: bool = True,
     ) -> None:
+        """With `may_give_up`, the pass stops if it too often postpones nothing."""
         super().__init__(full.model, max_states, max_depth, full.first)
         self.is_reduced = True
+        self.may_give_up = may_give_up
         self.full = full
         self.sets = sets
         self.began = full.began
@@ -71,10 +78,9 @@ class ReducedSearch(ReferenceSearch):
         leads_only_back = all(self.ids.get(successors[step], i + 1) <= i for step in selected)
         if leads_only_back:
             selected = [*successors]
-        # Give up if the reduction too often postpones nothing.
         if len(successors) > 1 and len(selected) == len(successors):
             self.unreduced_states += 1
-        if self.unreduced_states > MAX_UNREDUCED_STATES:
+        if self.may_give_up and self.unreduced_states > MAX_UNREDUCED_STATES:
             raise StopSearch
         for step in selected:
             yield step, successors[step]
@@ -106,6 +112,7 @@ def search_to_fixed_point(
     max_states: int,
     max_depth: int | None = None,
     observe: Callable[[Progress], None] | None = None,
+    may_give_up: bool = True,
 ) -> Exploration:
     """Repeat the reduced search until a pass learns no new dependency, or stops early.
 
@@ -114,7 +121,7 @@ def search_to_fixed_point(
     """
     allowance = MAX_FULL_PASSES * max_states
     while True:
-        search = ReducedSearch(full, sets, max_states, max_depth)
+        search = ReducedSearch(full, sets, max_states, max_depth, may_give_up)
         result = search.explore(observe)
         allowance -= len(search.states)
         # Another pass helps only if this one learned something and was not cut short.

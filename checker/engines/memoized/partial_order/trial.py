@@ -3,15 +3,22 @@
 Each stage costs more than the one before and can end the trial: stubborn sets of a few known
 states, a reduced search to the depth reached so far, and a complete one. All limits count states,
 so the decision is the same on every machine.
+
+A reduced search that outgrows its allowance is *postponed*: the kernels may well finish the whole
+model sooner. If they run out of states or memory instead, only the reduction can still give a
+verdict, and `finish_reduced` runs it up to the user's limits.
 """
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from dataclasses import replace
 
+from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.reference import PER_STATE_KINDS, is_outcome_decided
+from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Exploration, Progress, path_of
 from roamcheck.model.interface import Model
 
@@ -44,39 +51,42 @@ class ReductionTrial:
     """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
 
     A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
-    over. `reduced` is the reduced search's result, once that is usable.
+    over. `reduced` is the reduced search's result, once that is usable. `max_states` further limits
+    that search.
     """
 
     def __init__(
         self,
         fallback: Callable[[MemoizedSearch], int | None],
         observe: Callable[[Progress], None] | None,
+        max_states: int = sys.maxsize,
     ) -> None:
         self.fallback = fallback
         self.observe = observe
+        self.max_states = max_states
         self.reduced: Exploration | None = None
+        self.is_postponed = False  # the model reduces well, but not within the allowance
 
     def __call__(self, full: MemoizedSearch) -> int | None:
-        """Return the next milestone, or None to stop the unreduced search.
-
-        If it stops while `reduced` is None, the model reduces well but is too large for Python.
-        """
+        """Return the next milestone, or None to stop the unreduced search."""
+        full.on_milestone = self.fallback
         sets = stubborn_sets(full)
         if (gain := estimate_gain(full, sets)) < MIN_GAIN:
-            full.on_milestone = self.fallback
             return self.fallback(full)
         # `gain` is the estimated ratio of unreduced to reduced states. More gain earns more states.
-        limit = min(int(gain * STATES_PER_GAIN), full.max_states or MAX_REDUCED_STATES)
-        limit = min(limit, MAX_REDUCED_STATES)
+        allowance = min(int(gain * STATES_PER_GAIN), MAX_REDUCED_STATES, self.max_states)
+        limit = min(allowance, full.max_states or allowance)
         result = search_to_fixed_point(full, sets, limit, full.max_depth, self.observe)
         if result.interrupted or result.failed is not None:
             self.reduced = result
-        # The verdicts are settled, but the unreduced search may still find shorter traces.
-        elif result.complete or (full.first and is_outcome_decided(full.model, result.paths)):
-            self.reduced = result
-            full.on_milestone = self.shorten
-            return self.shorten(full)
-        return None
+            return None
+        if not is_decided(full, result) and not is_at_limit(full, result):
+            self.is_postponed = True
+            return self.fallback(full)
+        # The result stands, but the unreduced search may still find shorter traces.
+        self.reduced = result
+        full.on_milestone = self.shorten
+        return self.shorten(full)
 
     def shorten(self, full: MemoizedSearch) -> int | None:
         """Let the unreduced search continue for a while, if it may find shorter traces."""
@@ -110,6 +120,39 @@ class ReductionTrial:
             not_shortest=self.not_shortest(full),
             seconds=unreduced.seconds,
             growth=unreduced.growth,
+        )
+
+
+def is_decided(full: MemoizedSearch, result: Exploration) -> bool:
+    """Return whether `result` answers all that `full` was asked."""
+    return result.complete or (full.first and is_outcome_decided(full.model, result.paths))
+
+
+def is_at_limit(full: MemoizedSearch, result: Exploration) -> bool:
+    """Return whether `result` reaches one of the user's limits, which `full` holds."""
+    return result.counts.states == full.max_states or result.counts.depth == full.max_depth
+
+
+def is_too_large(unreduced: Exploration, max_states: int | None) -> bool:
+    """Return whether a search ran out of states or memory."""
+    if unreduced.complete or unreduced.interrupted or unreduced.failed is not None:
+        return False
+    return unreduced.counts.states == max_states or OUT_OF_MEMORY in (unreduced.stopped or "")
+
+
+def finish_reduced(
+    tables: MemoizedSearch, unreduced: Exploration, observe: Callable[[Progress], None] | None
+) -> Exploration:
+    """Run a postponed reduction, since the search that gave `unreduced` was too large.
+
+    `tables` is a search that has not started. It supplies the memo tables and the user's limits.
+    """
+    tables.counterexamples.update(unreduced.paths)  # a decided property no longer hinders it
+    limit = tables.max_states or sys.maxsize
+    with gc_disabled():
+        sets = stubborn_sets(tables)
+        return search_to_fixed_point(
+            tables, sets, limit, tables.max_depth, observe, may_give_up=False
         )
 
 

@@ -95,13 +95,42 @@ class TestSmallThreshold:
         assert (stats.states, stats.quiescent, stats.complete) == (28, 3, True)
 
     def test_depth_limit_gives_a_partial_verdict(self):
-        assert not check(counters(), max_depth=10).stats.complete
+        stats = check(counters(), max_depth=10).stats
+        assert (stats.complete, stats.states, stats.reductions) == (False, 11, REDUCED)
 
-    def test_kernels_take_over_a_long_reduced_search(self, monkeypatch):
+    def test_state_limit_gives_a_partial_verdict(self):
+        nodes = {f"n{i}": Counter() for i in range(30)}
+        stats = check(Network(nodes), max_states=120).stats
+        assert (stats.complete, stats.states, stats.reductions) == (False, 120, REDUCED)
+
+    @pytest.mark.parametrize("is_compiled", [False, True])
+    @pytest.mark.parametrize(
+        ("max_states", "states", "reductions"), [(None, 6**5, ()), (1_000, 26, REDUCED)]
+    )
+    def test_long_reduced_search_goes_on_only_if_the_unreduced_one_is_too_large(
+        self, monkeypatch, is_compiled, max_states, states, reductions
+    ):
         monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
-        stats = check(counters()).stats
-        assert (stats.complete, stats.reductions) == (True, REDUCED)
-        assert stats.collision_bound > 0
+        monkeypatch.setattr(auto.Handover, "is_worthwhile", lambda *_: is_compiled)
+        stats = check(counters(), max_states=max_states).stats
+        assert (stats.complete, stats.states, stats.reductions) == (True, states, reductions)
+
+    def test_postponed_reduction_survives_a_rebuild_and_keeps_traces(self, monkeypatch):
+        monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
+        result = check(counters("branch", always=[running]), max_states=1_000)
+        assert (result.stats.complete, result.stats.states) == (True, 28)
+        assert (result["running"].trace.length, result["running"].shortest) == (5, True)
+
+    @pytest.mark.parametrize("ending", ["stop", "branch"])
+    def test_short_reduced_search_fits_in_max_memory(self, ending):
+        stats = check(counters(ending), max_memory=1 << 30).stats
+        assert (stats.complete, stats.reductions, stats.notes) == (True, REDUCED, ())
+
+    def test_kernels_search_without_reduction_and_say_so(self, monkeypatch):
+        monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
+        stats = check(counters(), max_memory=1 << 30).stats
+        assert (stats.states, stats.reductions) == (6**5, ())
+        assert "reduction was not applied: with --max-memory" in stats.summary()[-1]
 
     @pytest.mark.parametrize("state", [1, 10], ids=["estimate", "search"])
     def test_interrupt_gives_a_partial_result(self, monkeypatch, state):
@@ -115,9 +144,15 @@ class TestSmallThreshold:
         assert (result.stats.interrupted, result["running"].status) == (True, "holds-within")
 
 
+def test_short_reduced_search_says_that_it_wrote_no_checkpoint(tmp_path):
+    stats = check(load(RING), checkpoint=tmp_path).stats
+    assert (stats.states, stats.summary()[-1]) == (79, auto.NO_CHECKPOINT)
+
+
 def test_resumed_search_agrees_with_an_uninterrupted_one(tmp_path):
     ring, folder = load(RING, params={"size": 10}), tmp_path / "ring"
     assert not check(ring, max_depth=8, checkpoint=folder).stats.complete
     resumed, reduced = check(ring, resume=True, checkpoint=folder), check(ring)
     assert {resumed[name].status for name in resumed} == {"holds"}
+    assert "reduction was not applied: with --checkpoint" in resumed.stats.summary()[-1]
     assert resumed.stats.quiescent == reduced.stats.quiescent

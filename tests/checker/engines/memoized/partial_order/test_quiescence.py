@@ -3,8 +3,11 @@
 from dataclasses import dataclass
 from random import Random
 
+import pytest
+
 from roamcheck import Network, check
 from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import trial
 
 PEERS = {"a": "b", "b": "a", "c": "d", "d": "c"}
 
@@ -42,8 +45,10 @@ def two_pairs(seed):
     return Network(nodes, [("a", "b"), ("c", "d")], at_rest=[allowed])
 
 
+@pytest.mark.integration
 def test_reduction_keeps_quiescent_states_and_never_calls_a_longer_trace_shortest(monkeypatch):
-    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
+    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
     pruned = 0
     for seed in range(10):
         full, reduced = (check(two_pairs(seed), reduce=reduce) for reduce in (False, True))

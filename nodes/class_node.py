@@ -9,11 +9,12 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
-from types import AsyncGeneratorType, CoroutineType, GeneratorType, MethodType
+from inspect import getattr_static
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
 from .errors import ModelError
-from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler
+from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
 from .outcomes import LATER, HandlerCall, take_bounded
 from .sends import Close, Note, Open, ResetTimer
 from .values.identity import attributes, canonical
@@ -74,7 +75,7 @@ class Node:
         effects = handler_effects("set_timer", CONSTRUCTION)
         if not isinstance(name, str):
             effects.refuse(f"a timer's name must be a string, got {name!r}")
-        if not callable(getattr(type(self), "timeout", None)):
+        if not has_method(type(self), "timeout"):
             effects.refuse("sets a timer, but there is no method `timeout`")
         effects.timers[name] = tuple(seconds) if isinstance(seconds, list) else seconds
         # A timer that is already running, perhaps because `timers()` lists it, needs a reset.
@@ -213,30 +214,48 @@ def has_handler(kind: type[Node], event: str) -> bool:
     """Return whether the class reacts to an event. Every class node can restart."""
     # Timers matter only to a class with `timeout`, and `act` only to one with `actions`.
     method = {"timers": "timeout", "act": "actions"}.get(event, event)
-    return event == "restart" or callable(getattr(kind, method, None))
+    return event == "restart" or has_method(kind, method)
 
 
 def bound_handler(node: Node, event: str) -> Any:
     """Return the handler that Python would call, or None. Data of the same name is passed over."""
-    method = getattr(type(node), event, None)
-    if not callable(method):
+    kind = type(node)
+    if not has_method(kind, event):
         return None
-    assigned = vars(node).get(event)
-    return assigned if callable(assigned) else MethodType(method, node)
+    if callable(handler := getattr(node, event)):
+        return handler
+    member = getattr_static(kind, event)
+    return member.__get__(node, kind) if hasattr(member, "__get__") else member
+
+
+def names_attributes(value: object, stored: Collection[str]) -> bool:
+    """Return whether a value has the form of `durable` or `ignore`, and lists one of `stored`."""
+    names = [value] if isinstance(value, str) else value
+    if not isinstance(names, list | tuple | set | frozenset):
+        return False
+    return any(isinstance(name, str) and name in stored for name in names)
 
 
 def require_declared_handlers(effects: Effects, node: Node) -> None:
     """Refuse a handler that only the instance has: its class decides which events a node gets."""
     stored = vars(node)
     for event in sorted(stored.keys() & HANDLERS.keys()):
-        is_declared = callable(getattr(type(node), event, None))
-        if is_declared or not callable(stored[event]):
+        if has_method(type(node), event) or not callable(stored[event]):
             continue
         if fits_handler(stored[event], event, is_bound=True):
             effects.refuse(
                 f"self.{event} is never called as a handler, because {type(node).__name__} has no"
                 f" method `{event}`; write one, or give the attribute another name"
             )
+
+
+def require_plain_method(effects: Effects, result: object) -> None:
+    """Refuse the result of a method whose body has not run."""
+    if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
+        # Closing it avoids the warning that it was never awaited.
+        if isinstance(result, CoroutineType):
+            result.close()
+        effects.refuse("is a generator or `async def`: write a plain method, and use self.choose")
 
 
 def with_effects(effects: Effects, event: str, function: Callable[[], T]) -> T:
@@ -260,6 +279,9 @@ def initialize(
     """
     kind = type(node)
     before = attributes(node)
+    lost = before.keys() - {"name", "durable", *kind.durable}
+    if names_attributes(before.get("durable"), lost):
+        effects.refuse(f"self.durable has no effect; set durable in the body of {kind.__name__}")
     for name in before.keys() - vars(node).keys():  # __slots__
         object.__delattr__(node, name)
     # A crash loses all attributes and timers. The durable attributes are put back below.
@@ -268,7 +290,8 @@ def initialize(
     effects.timers.clear()
     if kind.__init__ is object.__init__ and (args or kwargs):
         effects.refuse(f"{kind.__name__}() takes no arguments")
-    with_effects(effects, "__init__", lambda: kind.__init__(node, *args, **kwargs))
+    result = with_effects(effects, "__init__", lambda: kind.__init__(node, *args, **kwargs))
+    require_plain_method(effects, result)
     require_declared_handlers(effects, node)
     initial = attributes(node)
     for name in kind.durable:
@@ -295,11 +318,7 @@ def run_handler(
     effects.running = tuple(effects.timers)
     result = with_effects(effects, event, lambda: handler(*arguments))
     require_declared_handlers(effects, node)
-    if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
-        # Closing it avoids the warning that it was never awaited.
-        if isinstance(result, CoroutineType):
-            result.close()
-        effects.refuse("is a generator or `async def`: write a plain method, and use self.choose")
+    require_plain_method(effects, result)
     if result is not None and result is not LATER:
         effects.refuse("returns a value: change self and call self.send; return None or LATER")
     return result is None

@@ -9,7 +9,8 @@ different results become alternative outcomes.
 from __future__ import annotations
 
 from functools import partial
-from inspect import signature
+from inspect import getattr_static, signature
+from types import FunctionType
 from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
@@ -49,14 +50,33 @@ def handler_header(event: str) -> str:
     return f"def {event}({parameters})"
 
 
+def has_method(kind: type, name: str) -> bool:
+    """Return whether a class has this method. Data, such as a counter `sent`, does not count."""
+    return callable(getattr(kind, name, None))
+
+
 def fits_handler(function: Any, event: str, is_bound: bool = False) -> bool:
     """Return whether a function accepts the arguments of this handler."""
     arguments = (None,) * (len(HANDLERS[event].split()) + (not is_bound))
     try:
-        signature(HandlerCall("", event, arguments).bind(function)).bind(*arguments)
+        handler = HandlerCall("", event, arguments).bind(function)
+        # A decorator may supply or consume arguments, so the outermost signature decides.
+        signature(handler, follow_wrapped=False).bind(*arguments)
     except (TypeError, ValueError):  # ValueError: a built-in without a signature
         return False
     return True
+
+
+def fits_method(kind: type, name: str, event: str) -> bool:
+    """Return whether a class has a method `name` that may accept the arguments of this handler."""
+    if not has_method(kind, name):
+        return False
+    member = getattr_static(kind, name)
+    if isinstance(member, FunctionType):
+        return fits_handler(member, event)
+    if isinstance(member, staticmethod | classmethod | partial) or not hasattr(member, "__get__"):
+        return fits_handler(getattr(kind, name), event, is_bound=True)
+    return True  # only a call can tell how another descriptor binds
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:

@@ -46,9 +46,15 @@ from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from .class_node import has_handler
 from .errors import ModelError
-from .guards.lint import has_actions, missing_returns, misspelled_handlers
+from .guards.lint import has_actions, is_callable_as, missing_returns, misspelled_handlers
 from .guards.mutation import MutationGuard
-from .handlers import ACTION_PARAMETERS, MAY_DEFER, REQUIRED_HANDLERS, handler_outcomes
+from .handlers import (
+    ACTION_PARAMETERS,
+    MAY_DEFER,
+    REQUIRED_HANDLERS,
+    handler_header,
+    handler_outcomes,
+)
 from .handlers import METHODS as METHODS
 from .outcomes import LATER as LATER
 from .outcomes import (
@@ -145,6 +151,7 @@ class NodeState:
             if event in REQUIRED_HANDLERS:
                 kind = node_class(before).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
+            require_no_stored_handler(where, before)
             return ((self, ()),)
         outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
         # Sends to unlinked peers call `returned` one by one, so their mutual order is observable.
@@ -213,6 +220,17 @@ class ClockedState(NodeState):
     """
 
     clocks: tuple[Any, ...] = ()  # type: ignore[misc]
+
+
+def require_no_stored_handler(call: HandlerCall, node: Any) -> None:
+    """Refuse an event whose handler a frozen node has come to hold in a field."""
+    kind = type(node)
+    fields = getattr(kind, "__dataclass_fields__", None) or getattr(kind, "_fields", ())
+    if call.event in fields and is_callable_as(getattr(node, call.event, None), call.event):
+        raise ModelError(
+            f"{kind.__name__}.{call.event} is a field, so it is never called as a handler; write"
+            f" {handler_header(call.event)}, and give the field another name"
+        )
 
 
 def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:

@@ -17,13 +17,14 @@ from typing import Any
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
 from roamcheck.model.network import Move, Network, Tell
 from roamcheck.nodes.analysis.origins import top_level
-from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.holes import NO_SOURCE
+from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.mutation import REPEATED_CALLS, ReachableState
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
-from roamcheck.nodes.guards.validation import node_class_errors
+from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
+from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import MAX_PERMUTED
 
@@ -79,9 +80,8 @@ class ClassNodes:
         validate_keywords(network)
         self.network = network
         kinds = [*dict.fromkeys(blueprint.kind for blueprint in network.blueprints())]
-        for kind in kinds:
-            if problem := next(node_class_errors(kind), None):
-                raise ModelError(problem)
+        # By class, the warnings about what looks like a handler, but is not used as one.
+        self.handler_warnings = {kind: self.validate_class(kind) for kind in kinds}
         # Objects that frozen copies of nodes refer to instead of copying them.
         self.references = References([[*map(dict, network.initial_nodes())], network])
         # Detects handlers that change shared state, or use clocks, randomness or I/O.
@@ -92,10 +92,25 @@ class ClassNodes:
         self.table = LocalStateTable(
             may_restart=may_restart(network),
             may_merge=merges_dicts,
+            validate=self.validate_node,
             should_repeat=repeat_policy(network),
         )
         self.observes_send_order = observes_send_order(network)
         self.findings = Findings(self.guards)  # warnings shared with other processes
+
+    def validate_class(self, kind: type[Node], *earlier: type[Node]) -> list[str]:
+        """Return the warnings about a class, whose nodes had these before. Raises ModelError."""
+        mentions = Mentions(kind, *earlier, *guard_roots(self.network))
+        return accepted_warnings(node_class_findings(kind, mentions, may_restart(self.network)))
+
+    def validate_node(self, definition: NodeDefinition, node: Node) -> None:
+        """Inspect a node that was just built, or has changed its class. Raises ModelError."""
+        kind = type(node)
+        if kind not in self.handler_warnings:
+            self.handler_warnings[kind] = self.validate_class(kind, definition.kind)
+        known = self.handler_warnings[kind]
+        warnings = accepted_warnings(node_findings(node, definition.kind))
+        known += [text for text in warnings if text not in known]
 
     @cached_property
     def initial_states(self) -> list[dict[str, LocalState]]:
@@ -179,11 +194,23 @@ class Lowering:
 
     def warnings(self) -> list[str]:
         """Return the known gaps through which this search may have missed a violation."""
-        return self.nodes.findings.merged_with(self.own_warnings())
+        return [*self.nodes.findings.merged_with(self.own_warnings()), *self.idle_timer_tables()]
+
+    def idle_timer_tables(self) -> Iterator[str]:
+        """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
+        for kind, reported in self.nodes.handler_warnings.items():
+            is_data = hasattr(kind, "timers") and not has_method(kind, "timers")
+            if is_data and has_method(kind, "timeout"):
+                states = self.nodes.table.states.values()
+                warning = timers_as_data(kind)
+                if warning not in reported and not any(s.timers for s in states if s.kind is kind):
+                    yield warning
 
     def own_warnings(self) -> Iterator[str]:
         """Yield the warnings about the handlers that have run in this process."""
         table = self.nodes.table
+        for warnings in self.nodes.handler_warnings.values():
+            yield from warnings
         yield from self.nodes.guards.warnings()
         if (call := table.sampled_call) is not None:
             yield (

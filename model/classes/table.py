@@ -142,8 +142,14 @@ class LocalStateTable:
     """
 
     def __init__(
-        self, may_restart: bool, may_merge: bool, should_repeat: Callable[[], bool]
+        self,
+        may_restart: bool,
+        may_merge: bool,
+        should_repeat: Callable[[], bool],
+        validate: Callable[[NodeDefinition, Node], None],
     ) -> None:
+        self.validate = validate  # inspects each node once in each of its classes
+        self.validated: set[tuple[str, type]] = set()
         self.should_repeat = should_repeat
         self.may_restart = may_restart
         self.may_merge = may_merge
@@ -257,13 +263,17 @@ class LocalStateTable:
         except NodeFailure as failure:
             return effects, failure
         if state is not None and type(node) is not state.kind:
-            require_compatible(call, definition, type(node))
+            require_compatible(call, definition, type(node), self.may_restart)
         sends = tuple(effects.sends)
         # Nothing sees the order of sends to different nodes, so make it canonical.
         if len(sends) > 1 and not observes_sends(definition, type(node)):
             sends = FIFO.normalize(sends, across_receivers=True)
         timers = tuple(sorted(effects.timers.items()))
-        return effects, Transition(self.intern(definition, node, timers, derivation), sends)
+        after = self.intern(definition, node, timers, derivation)
+        if (definition.name, after.kind) not in self.validated:
+            self.validate(definition, node)
+            self.validated.add((definition.name, after.kind))
+        return effects, Transition(after, sends)
 
     def intern(
         self,
@@ -298,7 +308,9 @@ def observes_sends(definition: NodeDefinition, kind: type[Node]) -> bool:
     return definition.observes_send_order or has_handler(kind, "returned")
 
 
-def require_compatible(call: HandlerCall, definition: NodeDefinition, new: type[Node]) -> None:
+def require_compatible(
+    call: HandlerCall, definition: NodeDefinition, new: type[Node], may_restart: bool
+) -> None:
     """Refuse a change of class that would invalidate the states and reactions in the table."""
     original = definition.kind
     prefix = f"{call} turns a {original.__name__} into a {new.__name__}"
@@ -307,6 +319,9 @@ def require_compatible(call: HandlerCall, definition: NodeDefinition, new: type[
         raise ModelError(f"{prefix}, which adds `sent`: define it in both classes")
     if not set(original.ignore) <= set(new.ignore):
         raise ModelError(f"{prefix}, which ignores less: give both classes the same `ignore`")
+    # A restart returns to the original class.
+    if may_restart and not set(new.durable) <= set(original.durable):
+        raise ModelError(f"{prefix}, which keeps more: give both classes the same `durable`")
 
 
 def freeze_node(

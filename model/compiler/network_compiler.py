@@ -100,7 +100,7 @@ class NetworkCompiler(NetworkLayout):
         """The nodes of those classes whose instances a search has seen to change class."""
         return [
             name
-            for name in self.nodes
+            for name in self.initial_nodes[0]  # needed before `self.nodes` is set
             if any(
                 CHANGES_CLASS + node_class(nodes[name]).__name__ in self.branch_limits
                 for nodes in self.initial_nodes

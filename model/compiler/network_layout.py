@@ -26,9 +26,8 @@ from roamcheck.model.network import (
     Tell,
     Walk,
 )
-from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.lint import unpaired_handlers
+from roamcheck.nodes.guards.lint import accepted_warnings
 from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
@@ -41,7 +40,6 @@ from roamcheck.nodes.values.identity import (
     node_identity,
 )
 from roamcheck.nodes.values.set_order import call_order_free
-from roamcheck.nodes.values.snapshot import node_class
 
 from .budget import NetworkBudget
 from .channels import append_distinct, append_unordered
@@ -62,7 +60,7 @@ from .layout import (
 )
 from .validation import (
     flatten_moves,
-    may_restart,
+    frozen_findings,
     require_node,
     validate_change,
     validate_network,
@@ -339,11 +337,7 @@ class NetworkLayout(NodeLayout):
 
     def handler_warnings(self) -> Iterator[str]:
         """Yield a warning for each method that looks like a handler, but was not used as one."""
-        nodes = [node for initial in self.initial_nodes for node in initial.values()]
-        for kind in dict.fromkeys(map(node_class, nodes)):
-            yield from unpaired_handlers(
-                kind, is_frozen=not issubclass(kind, Node), may_restart=may_restart(self.net)
-            )
+        yield from accepted_warnings(frozen_findings(self.net))  # class nodes: see `ClassNodes`
         for name in self.nodes:
             events = {event for node, event in self.events_seen if node == name}
             only_opens = "opened" in events and "link_up" not in events

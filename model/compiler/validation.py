@@ -17,8 +17,15 @@ from roamcheck.model.network import (
     Partition,
     Restart,
 )
+from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.lint import class_errors, ignored_durable, uncalled_handlers
+from roamcheck.nodes.guards.lint import (
+    Finding,
+    Mentions,
+    accepted_warnings,
+    frozen_class_findings,
+    frozen_node_findings,
+)
 from roamcheck.nodes.handlers import METHODS
 from roamcheck.nodes.outcomes import require_hashable
 from roamcheck.nodes.values.snapshot import Snapshot
@@ -54,16 +61,14 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
                 f"{kind.__name__} is mutable; declare it with @dataclass(frozen=True), or derive"
                 " it from roamcheck.Node"
             )
-        raise_first(class_errors(kind))
+    for name, node in frozen:
+        require_hashable(node, name)
+    accepted_warnings(frozen_findings(net))
+    for kind in dict.fromkeys(type(node) for _, node in frozen):
         if not any(callable(getattr(kind, method, None)) for method in (*METHODS, "act")):
             raise ModelError(
                 f"{kind.__name__} is not a node: it defines none of {', '.join(METHODS)}"
             )
-    for name, node in frozen:
-        require_hashable(node, name)
-        raise_first(uncalled_handlers(node))
-        if may_restart(net):
-            raise_first(ignored_durable(node))
     for keyword in ("links", "at_once"):
         for pair in getattr(net, keyword) or ():
             if isinstance(pair, str) or not isinstance(pair, Collection) or len(pair) != 2:
@@ -73,6 +78,25 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
             for name in pair:
                 require_node(name, names, f"{pair!r} in {keyword}")
     return initial_nodes
+
+
+def frozen_findings(net: Network) -> Iterator[Finding]:
+    """Report what looks like a handler or a setting of a frozen node, but is not used as one."""
+    by_class: dict[type, list[Any]] = {}
+    for node in (node for nodes in net.initial_nodes() for node in nodes.values()):
+        if not isinstance(node, Snapshot):
+            by_class.setdefault(type(node), []).append(node)
+    restarts = may_restart(net)
+    for kind, nodes in by_class.items():
+        mentions = Mentions(kind, *nodes, *property_functions(net))
+        yield from frozen_class_findings(kind, mentions)
+        for node in nodes:
+            yield from frozen_node_findings(node, mentions, restarts)
+
+
+def property_functions(net: Network) -> Iterator[object]:
+    yield from (*net.always, *net.at_rest, *net.at_last, *net.sometimes)
+    yield from (net.within, *(function for pair in net.leads_to for function in pair))
 
 
 def may_restart(network: Network) -> bool:
@@ -104,6 +128,11 @@ def validate_nodes(nodes: Mapping[str, Any]) -> None:
         if isinstance(node, type):
             raise ModelError(
                 f"{name} is the class {node.__name__} itself: write {node.__name__}(…)"
+            )
+        if isinstance(node, Node):
+            raise ModelError(
+                f"{name} is already built, but the network must build it: write"
+                f" {type(node).__name__}(…), and let __new__ return super().__new__(cls, *args)"
             )
         for field in fields(node) if is_dataclass(node) else ():
             value = getattr(node, field.name)

@@ -1,224 +1,407 @@
-"""Detect common mistakes in a node class: handlers that are never called, and missing returns."""
+"""Detect common mistakes in a node class: handlers that are never called, and missing returns.
+
+Which methods are handlers follows from their names and signatures alone. This module reports those
+that look like one but are not. A mistake that is certain is an error. If the method may have
+another use, the model may be right, and gets a warning.
+"""
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Collection, Container, Iterator
+import builtins
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from difflib import get_close_matches
-from functools import lru_cache
-from inspect import getsource
+from functools import cached_property, lru_cache
+from inspect import (
+    CO_GENERATOR,
+    getattr_static,
+    getsource,
+    iscoroutinefunction,
+    isgeneratorfunction,
+)
 from textwrap import dedent
-from types import FunctionType, GeneratorType, MemberDescriptorType
-from typing import Any
+from types import CodeType, FunctionType, GeneratorType, MemberDescriptorType
+from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.reachability import Scan
+from roamcheck.nodes.class_node import Node, names_attributes
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import (
     ACTION_PARAMETERS,
+    HANDLERS,
     METHODS,
     PARAMETERS,
+    REQUIRED_HANDLERS,
     fits_handler,
+    fits_method,
     handler_header,
+    has_method,
 )
-from roamcheck.nodes.values.identity import attributes, is_standard
+from roamcheck.nodes.values.identity import attributes
 
-from .mutation import nested_code
+LOOKUPS = frozenset({"getattr", "attrgetter", "methodcaller"})  # they take a name as a string
 
 
-def class_errors(kind: type) -> tuple[str, ...]:
-    """Return an error for each misspelled handler and each missing return in a node class."""
-    bodies = tuple(getattr(getattr(kind, name, None), "__code__", None) for name in METHODS)
-    return (*misspelled_handlers(kind), *_cached_missing_returns((kind, bodies)))
+class Finding(NamedTuple):
+    text: str
+    is_error: bool = True
+
+
+def accepted_warnings(findings: Iterable[Finding]) -> list[str]:
+    """Return the distinct warnings. Raises ModelError for the first error."""
+    warnings: dict[str, None] = {}
+    for finding in findings:
+        if finding.is_error:
+            raise ModelError(finding.text)
+        warnings[finding.text] = None
+    return [*warnings]
+
+
+class Mentions:
+    """The attribute names that occur in the code that some values lead to.
+
+    A method that none of it names is dead code. That only chooses between an error and a warning.
+    """
+
+    def __init__(self, *roots: object) -> None:
+        self.roots = roots
+
+    @cached_property
+    def code(self) -> list[tuple[CodeType, dict[str, Any]]]:
+        scan = Scan(is_harmless=lambda path: False)
+        scan.add("", self.roots)
+        # The scan does not enter standard or bundled classes, from which a node may inherit.
+        bases = [base for root in self.roots if isinstance(root, type) for base in own_bases(root)]
+        methods = [getattr(m, "fget", m) for base in bases for m in vars(base).values()]
+        functions = [method for method in methods if isinstance(method, FunctionType)]
+        inherited = [(code, f.__globals__) for f in functions for code in nested_code(f.__code__)]
+        return [*scan.code.values(), *inherited]
+
+    def __contains__(self, name: str) -> bool:
+        if any(name in code.co_names for code, _ in self.code):
+            return True
+        # `getattr(self, "on_" + kind)` may name any method that begins with "on_".
+        own = [code for code, namespace in self.code if origin_of(namespace) is Origin.USER]
+        has_lookup = any(not LOOKUPS.isdisjoint(code.co_names) for code in own)
+        texts = (text for code in own for text in code.co_consts if isinstance(text, str))
+        return has_lookup and any(len(text) > 1 and name.startswith(text) for text in texts)
+
+
+def own_bases(kind: type) -> list[type]:
+    """Return the classes that define a node's methods, with those that override last."""
+    return [base for base in reversed(kind.__mro__) if base not in (object, Node)]
+
+
+# ---- names ---------------------------------------------------------------------------------------
+
+
+def misspelled_handlers(kind: type) -> Iterator[str]:
+    """Yield an error for each unused method whose name resembles a handler's."""
+    return (text for text, is_error in similar_names(kind, Mentions(kind)) if is_error)
+
+
+def similar_names(kind: type, mentions: Mentions) -> Iterator[Finding]:
+    """Report each method, also inherited, that may be a handler under the wrong name."""
+    owners = {name: base for base in own_bases(kind) for name in vars(base)}
+    for name, owner in owners.items():
+        is_reserved = name in METHODS or (issubclass(kind, Node) and name in vars(Node))
+        if is_reserved or name.startswith("__") or not callable(vars(owner)[name]):
+            continue
+        # Two kinds of resemblance: a typo (`recieve`), and a prefix (`on_receive`).
+        similar = get_close_matches(name, METHODS, n=1, cutoff=0.8)
+        stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
+        spelled = [event for event in METHODS if event.replace("_", "") == stem.replace("_", "")]
+        missing = [event for event in (*similar, *spelled) if event not in owners]
+        # A handler that the class inherits may be the target of a misspelled override. Beside the
+        # handler itself, as `received` is beside `receive`, the name is deliberate.
+        inherited = [event for event in similar if owner is kind and event not in vars(kind)]
+        if not missing and not inherited:
+            continue
+        event = (missing or inherited)[0]
+        fits = fits_method(kind, name, event)
+        is_query = only_answers(vars(owner)[name])
+        if is_query and not (event == "timers" and has_method(kind, "timeout")):
+            continue
+        if not missing and not fits and fits_method(kind, name, "start"):  # it takes only `self`
+            continue
+        if name not in mentions:
+            # A name in another style, such as `onLinkDown`, may be meant for another framework.
+            is_error = event in (*similar, stem)
+            yield Finding(
+                f"{kind.__name__}.{name} is never called; did you mean {event}?", is_error
+            )
+            continue
+        # An event without its required handler is refused, and a base class may call a hook.
+        is_harmless = event in REQUIRED_HANDLERS if missing else name in Mentions(owners[event])
+        if fits and not is_harmless:
+            yield Finding(
+                f"{kind.__name__}.{name} is not used as a handler; did you mean {event}? If not,"
+                f" rename {name}",
+                is_error=False,
+            )
+
+
+def unpaired_handlers(kind: type, pairs: Iterable[tuple[str, str]]) -> Iterator[Finding]:
+    """Warn of each method with a handler's name and signature that lacks its partner."""
+    for name, partner in pairs:
+        if fits_method(kind, name, name) and not fits_method(kind, partner, partner):
+            yield Finding(
+                f"{kind.__name__}.{name} is not used as a handler: write"
+                f" {handler_header(partner)}, or rename {name}",
+                is_error=False,
+            )
+
+
+def wrong_signatures(kind: type, events: Iterable[str]) -> Iterator[Finding]:
+    for event in events:
+        if not fits_method(kind, event, event):
+            header = handler_header(event)
+            yield Finding(f"{kind.__name__}.{event}: wrong signature; expected {header}")
 
 
 @lru_cache(256)
-def _cached_missing_returns(key: tuple[type, object]) -> tuple[str, ...]:
-    """Scan a class once. The key includes its handlers' code, in case one is patched."""
-    return tuple(missing_returns(key[0]))
+def has_actions(kind: type) -> bool:
+    """Return whether a frozen node's `actions` and `act` are handlers."""
+    return all(fits_method(kind, name, name) for name in ACTION_PARAMETERS)
 
 
-def misspelled_handlers(kind: type, exempt: Container[str] = ()) -> Iterator[str]:
-    """Yield an error for each unused method, also inherited, whose name resembles a handler's.
-
-    `kind` is the node class. The method names in `exempt` are never reported.
-    """
-    bases = reversed(kind.__mro__[:-1])  # without `object`, and so that overrides win
-    members = {name: value for base in bases for name, value in vars(base).items()}
-    for name, value in members.items():
-        if (
-            callable(value)
-            and name not in METHODS
-            and name not in exempt
-            and not name.startswith("__")
-        ):
-            # Two kinds of resemblance: a typo (`recieve`), and a prefix (`on_receive`).
-            similar = get_close_matches(name, METHODS, n=1, cutoff=0.8)
-            stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
-            missing = [
-                method for method in (*similar, stem) if method in PARAMETERS.keys() - members
-            ]
-            # A handler that the class inherits may be the target of a misspelled override. Beside
-            # the handler itself, as `received` is beside `receive`, the name is deliberate.
-            is_own = name in vars(kind)
-            overridden = [method for method in similar if is_own and method not in vars(kind)]
-            suggestions = missing or [m for m in overridden if not is_query(value, unlike=m)]
-            if suggestions and name not in used_names(kind):
-                yield f"{kind.__name__}.{name} is never called; did you mean {suggestions[0]}?"
+def frozen_class_findings(kind: type, mentions: Mentions) -> Iterator[Finding]:
+    """Report the mistakes in the class of a frozen node."""
+    yield from similar_names(kind, mentions)
+    yield from discarded_results(kind)
+    has_both = all(has_method(kind, name) for name in ACTION_PARAMETERS)
+    if has_both and not has_actions(kind) and "act" not in mentions:
+        yield from wrong_signatures(kind, ACTION_PARAMETERS)
+    pairs = ("act", "actions"), ("actions", "act"), ("timeout", "timers")
+    yield from unpaired_handlers(kind, pairs)
 
 
-def is_query(method: Any, unlike: str) -> bool:
-    """Return whether a method takes only `self`, whereas the handler `unlike` takes more."""
-    return fits_handler(method, "start") and not fits_handler(method, unlike)
+# ---- attributes ----------------------------------------------------------------------------------
 
 
-def unpaired_handlers(kind: type, is_frozen: bool, may_restart: bool) -> Iterator[str]:
-    """Yield a warning for each method with a handler's name and signature that no event calls.
-
-    Such a method is not refused, since the model may use it as an ordinary one.
-    """
-
-    def has(name: str) -> bool:
-        method = getattr(kind, name, None)
-        return callable(method) and fits_handler(method, name)
-
-    pairs = [("act", "actions"), ("actions", "act")]
-    if is_frozen:  # a class node can also use `set_timer`
-        pairs.append(("timeout", "timers"))
-    for name, partner in pairs:
-        if has(name) and not has(partner):
-            yield (
-                f"{kind.__name__}.{name} is not used as a handler: write"
-                f" {handler_header(partner)}, or rename {name}"
-            )
-    if may_restart and not is_frozen and has("restart"):
-        yield (
-            f"{kind.__name__}.restart is not called after a crash: use `durable` and start(), and"
-            " rename restart"
+def frozen_node_findings(node: Any, mentions: Mentions, may_restart: bool) -> Iterator[Finding]:
+    """Report the attributes of a frozen node that would silently have no effect."""
+    kind = type(node)
+    yield from hidden_handlers(node)
+    has_no_timers = has_method(kind, "timeout") and not hasattr(node, "timers")
+    if has_no_timers and "timeout" not in mentions:
+        yield Finding(
+            f"{kind.__name__}.timeout is never called, because no timer is set; write"
+            " def timers(self), which returns {name: seconds}"
         )
+    stored = [*attributes(node), *getattr(kind, "_fields", ())]
+    is_reset = may_restart and not has_method(kind, "restart")
+    if is_reset and names_attributes(value_of(node, "durable"), stored):
+        yield Finding(
+            f"{kind.__name__}.durable applies only to subclasses of roamcheck.Node; write"
+            " def restart(self), which returns the node that survives a crash"
+        )
+    for name in ignored_settings(node, stored):
+        text = f"{kind.__name__}.{name} applies only to subclasses of roamcheck.Node"
+        yield Finding(text, is_error=False)
 
 
-def uncalled_handlers(node: Any) -> Iterator[str]:
-    """Yield an error for each handler of a node that would silently never be called.
+def ignored_settings(node: Any, stored: Collection[str]) -> Iterator[str]:
+    """Yield "ignore" and "stubs" if the node's attribute of that name has the setting's form."""
+    if names_attributes(value_of(node, "ignore"), stored):
+        yield "ignore"
+    stubs = value_of(node, "stubs")
+    items = stubs.items() if isinstance(stubs, Mapping) else ()
+    if any("." in str(path) and callable(stub) for path, stub in items):
+        yield "stubs"
+
+
+def hidden_handlers(node: Any) -> Iterator[Finding]:
+    """Report each handler that Python finds on a node, although its class has no such method.
 
     Data may have a handler's name, such as a counter `sent`.
     """
     kind = type(node)
+    is_frozen = not isinstance(node, Node)
     stored = {*attributes(node), *getattr(kind, "_fields", ())}
-    has_timeout = callable(getattr(kind, "timeout", None))
+    may_delegate = hasattr(kind, "__getattr__")
     for name in PARAMETERS:
-        member = getattr(kind, name, None)
-        if name in stored:
+        member = getattr_static(kind, name, None)
+        is_error = True
+        if has_method(kind, name):
+            # A class node's data is passed over, but a field would be called.
             description = "a field"
-            # Either the field holds a function, or its data hides the class's method.
-            is_handler = callable(getattr(node, name)) != callable(member)
-        elif member is None or callable(member) or isinstance(member, MemberDescriptorType):
+            is_handler = is_frozen and name in stored and not callable(getattr(node, name))
+        elif name == "restart" and not is_frozen:
             continue
+        elif name in stored:
+            description = "a field"
+            is_handler = callable(getattr(node, name))
+            is_error = is_frozen
+        elif member is None or isinstance(member, MemberDescriptorType):
+            # `__getattr__` may well pass every name on to another object.
+            description = "supplied by __getattr__"
+            is_handler = may_delegate and is_callable_as(value_of(node, name), name)
+            may_delegate &= not is_handler  # one example is enough
+            is_error = False
         elif getter := getattr(member, "fget", None) or getattr(member, "func", None):
-            has_parameters = hasattr(getter, "__code__") and getter.__code__.co_argcount > 1
             description = "a property"
-            is_handler = has_parameters or looks_like_handler(node, name)
+            is_handler = is_written_as_handler(getter) or looks_like_handler(node, name)
         else:
             description = "a class attribute"
-            is_handler = False
-        # With a `timeout` method, `timers` is surely meant as a handler, whatever it holds.
-        if is_handler or (name == "timers" and has_timeout and not callable(member)):
-            yield (
+            is_handler = is_callable_as(value_of(node, name), name)  # from a descriptor
+        # Beside `timeout`, a frozen node's `timers` is meant as a handler, whatever it holds.
+        if is_frozen and name == "timers" and has_method(kind, "timeout"):
+            is_handler |= not has_method(kind, name) and (name in stored or member is not None)
+        if is_handler:
+            yield Finding(
                 f"{kind.__name__}.{name} is {description}, so it is never called as a handler;"
-                f" write {handler_header(name)}, and give data another name"
+                f" write {handler_header(name)}, and give data another name",
+                is_error,
             )
-    if has_timeout and not hasattr(node, "timers") and "timeout" not in used_names(kind):
-        yield (
-            f"{kind.__name__}.timeout is never called, because no timer is set; write"
-            " def timers(self), which returns {name: seconds}"
-        )
 
 
-def ignored_durable(node: Any) -> Iterator[str]:
-    """Yield an error if a frozen node lists fields in `durable`, which a restart would ignore."""
-    kind = type(node)
-    if callable(getattr(kind, "restart", None)):
-        return
-    durable = getattr(node, "durable", ())
-    names = [durable] if isinstance(durable, str) else durable
-    stored = [*attributes(node), *getattr(kind, "_fields", ())]
-    if isinstance(names, Collection) and any(name in stored for name in names):
-        yield (
-            f"{kind.__name__}.durable applies only to subclasses of roamcheck.Node; write"
-            " def restart(self), which returns the node that survives a crash"
-        )
+def value_of(node: Any, name: str) -> Any:
+    try:
+        return getattr(node, name)
+    except Exception:  # also data that is not defined in this state
+        return None
+
+
+def is_callable_as(value: object, event: str) -> bool:
+    return callable(value) and fits_handler(value, event, is_bound=True)
 
 
 def looks_like_handler(node: Any, name: str) -> bool:
-    """Return whether a property evaluates to a handler, or to what a handler returns."""
-    try:
-        value = getattr(node, name)
-    except Exception:  # data that is not defined in this state
-        return False
+    """Return whether a property evaluates to a handler, or to what a frozen node's returns."""
+    value = value_of(node, name)
+    if isinstance(node, Node):
+        return is_callable_as(value, name)
     # A handler may return (node, sends).
     first = value[0] if type(value) is tuple and len(value) == 2 else value
     is_timers = name == "timers" and isinstance(value, dict)
     return is_timers or callable(value) or type(first) in (type(node), GeneratorType)
 
 
-@lru_cache(256)
-def has_actions(kind: type) -> bool:
-    """Return whether a frozen node's `actions` and `act` are handlers."""
-    methods = {name: getattr(kind, name, None) for name in ACTION_PARAMETERS}
-    if not all(map(callable, methods.values())):
+# ---- source code ---------------------------------------------------------------------------------
+
+
+def syntax_tree(function: object) -> ast.FunctionDef | None:
+    """Return the definition of a method, or None if it has no source."""
+    function = getattr(function, "__func__", function)
+    while hasattr(function, "__wrapped__"):
+        function = function.__wrapped__
+    code = function.__code__ if isinstance(function, FunctionType) else None
+    # Code objects from different files can be equal.
+    return None if code is None else parse_definition(code, code.co_filename)
+
+
+@lru_cache(1024)
+def parse_definition(code: CodeType, file: str) -> ast.FunctionDef | None:
+    try:
+        tree = ast.parse(dedent(getsource(code))).body[0]
+    except (OSError, SyntaxError, IndexError):
+        return None
+    return tree if isinstance(tree, ast.FunctionDef) else None
+
+
+def returned_values(tree: ast.AST) -> list[ast.expr]:
+    returns = (part for part in ast.walk(tree) if isinstance(part, ast.Return))
+    return [each.value for each in returns if each.value and ast.unparse(each.value) != "None"]
+
+
+def is_written_as_handler(getter: Any) -> bool:
+    """Return whether a property's function takes arguments, or has effects and no result."""
+    if hasattr(getter, "__code__") and getter.__code__.co_argcount > 1:
+        return True
+    tree = syntax_tree(getter)
+    if tree is None or returned_values(tree) or isgeneratorfunction(getter):
         return False
-    # Methods with other parameters cannot be handlers. If nothing else uses them, they are called
-    # all the same, so that the wrong signature is reported.
-    fits = all(fits_handler(method, name) for name, method in methods.items())
-    return fits or "act" not in used_names(kind)
+    return any(isinstance(part, ast.Assign | ast.AugAssign) or is_call(part) for part in tree.body)
 
 
-def used_names(kind: type, follows_globals: bool = False) -> set[str]:
-    """Return the names in a class's code, and optionally in the functions and classes it names.
-
-    A name that occurs here may have a use other than as a handler. That can excuse a method from a
-    refusal, but never switches off one that could be a handler.
-    """
-    names: set[str] = set()
-    queue: list[Any] = [kind]
-    visited = set()
-    for value in queue:  # the queue grows during the loop
-        if id(value) in visited:
-            continue
-        visited.add(id(value))
-        if isinstance(value, type):
-            # `Node` itself names the handlers and `timers`.
-            bases = [base for base in value.__mro__ if not is_library_class(base)]
-            members = [member for base in bases for member in vars(base).values()]
-            queue += [getattr(m, "fget", m) for m in members if not isinstance(m, type)]
-        elif isinstance(value, FunctionType):
-            found = {name for part in nested_code(value.__code__) for name in part.co_names}
-            names |= found
-            if follows_globals and not is_standard(value):
-                queue += [value.__globals__.get(name) for name in found]
-                queue.append(getattr(value, "__wrapped__", None))
-    return names
+def is_call(statement: ast.AST) -> bool:
+    return isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call)
 
 
-def is_library_class(kind: type) -> bool:
-    return kind is object or kind.__module__ == "roamcheck.nodes.class_node"
+def only_answers(method: object) -> bool:
+    """Return whether all that a method does is to return data, which no handler may do."""
+
+    def is_data(value: ast.expr) -> bool:
+        match value:
+            case ast.BoolOp(values=options):
+                return all(map(is_data, options))
+            case ast.IfExp(body=first, orelse=second):
+                return is_data(first) and is_data(second)
+            case ast.Call(func=ast.Name(id=name)):
+                return hasattr(builtins, name)
+        operations = ast.Compare, ast.UnaryOp, ast.BinOp, ast.JoinedStr
+        return isinstance(value, (*operations, ast.Constant, ast.Attribute, ast.Subscript))
+
+    def has_effect(part: ast.AST) -> bool:
+        is_target = isinstance(getattr(part, "ctx", None), ast.Store | ast.Del)
+        is_change = is_target and isinstance(part, ast.Attribute | ast.Subscript)
+        return is_change or is_call(part) or isinstance(part, ast.Yield | ast.YieldFrom)
+
+    tree = syntax_tree(method)
+    if tree is None or any(map(has_effect, ast.walk(tree))):
+        return False
+    values = returned_values(tree)
+    return bool(values) and all(map(is_data, values))
 
 
 def missing_returns(kind: type) -> Iterator[str]:
     """Yield an error for each handler statement that builds a node and discards it."""
-    for name in METHODS:
-        try:
-            source = ast.parse(dedent(getsource(getattr(kind, name))))
-        except (AttributeError, OSError, SyntaxError, TypeError):  # no handler or no source
-            continue
-        names = [part for part in ast.walk(source) if isinstance(part, ast.Name)]
-        read = {part.id for part in names if isinstance(part.ctx, ast.Load)}
-        for statement in ast.walk(source):
-            if isinstance(statement, ast.Assign):  # counts only if to variables that are never read
-                if any(getattr(to, "id", None) in (None, "_", *read) for to in statement.targets):
-                    continue
-            elif not isinstance(statement, ast.Expr):
+    return (text for text, is_error in discarded_results(kind) if is_error)
+
+
+def discarded_results(kind: type) -> Iterator[Finding]:
+    """Report each statement of a handler whose call has no effect, since its result is dropped."""
+    is_frozen = not issubclass(kind, Node)
+    for name in HANDLERS:
+        handler = getattr(kind, name, None)
+        prefix = f"{kind.__name__}.{name}"
+        if is_frozen and has_lossy_decorator(handler):
+            text = f"the decorator of {prefix} discards its result; return it from the wrapper"
+            yield Finding(text, is_error=False)
+        for value, called in dropped_calls(syntax_tree(handler)):
+            receiver, _, last = called.rpartition(".")
+            advice = f"{prefix} discards its result; write `return {ast.unparse(value)}`"
+            owner = {"self": kind, "super()": kind.__mro__[1]}.get(receiver)
+            method = getattr(owner, last, None) if owner else None
+            if is_frozen and last in ("replace", "_replace", kind.__name__):
+                # `act` may be an ordinary method, and `_replace` need not be a NamedTuple's.
+                yield Finding(advice, is_error=name in METHODS and last != "_replace")
+            elif iscoroutinefunction(method) or isgeneratorfunction(method):
+                text = f"{prefix} calls {called}, a generator or `async def`, whose body never runs"
+                yield Finding(text, is_error=False)
+            elif is_frozen and (tree := syntax_tree(method)) and returned_values(tree):
+                yield Finding(advice, is_error=False)
+
+
+def has_lossy_decorator(method: object) -> bool:
+    """Return whether a method returns values, but the function that wraps it never does."""
+    if not isinstance(method, FunctionType) or not hasattr(method, "__wrapped__"):
+        return False
+    outer = parse_definition(method.__code__, method.__code__.co_filename)
+    inner = syntax_tree(method)
+    if outer is None or inner is None or method.__code__.co_flags & CO_GENERATOR:
+        return False
+    return bool(returned_values(inner)) and not returned_values(outer)
+
+
+@lru_cache(1024)
+def dropped_calls(tree: ast.FunctionDef | None) -> list[tuple[ast.expr, str]]:
+    """Return each unused expression that is, or begins with, a call, and the function's text."""
+    parts = [] if tree is None else [*ast.walk(tree)]
+    names = [part for part in parts if isinstance(part, ast.Name)]
+    read = {part.id for part in names if isinstance(part.ctx, ast.Load)}
+    calls = []
+    for statement in parts:
+        if isinstance(statement, ast.Assign):  # counts only if to variables that are never read
+            if any(getattr(to, "id", None) in (None, "_", *read) for to in statement.targets):
                 continue
-            # In a pair such as `replace(self, ...), sends`, the node comes first.
-            first = next(iter(getattr(statement.value, "elts", [statement.value])), None)
-            called = ast.unparse(first.func) if isinstance(first, ast.Call) else ""
-            if called.split(".")[-1] in ("replace", kind.__name__):
-                expression = ast.unparse(statement.value)
-                yield f"{kind.__name__}.{name} discards its result; write `return {expression}`"
+        elif not isinstance(statement, ast.Expr):
+            continue
+        # In a pair such as `replace(self, ...), sends`, the node comes first.
+        first = next(iter(getattr(statement.value, "elts", [statement.value])), None)
+        if isinstance(first, ast.Call):
+            calls.append((statement.value, ast.unparse(first.func)))
+    return calls

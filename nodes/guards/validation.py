@@ -1,4 +1,4 @@
-"""Detect common mistakes in a subclass of `Node` before anything runs."""
+"""Detect common mistakes in a subclass of `Node`. `lint.py` says which are errors."""
 
 from __future__ import annotations
 
@@ -6,47 +6,92 @@ from collections.abc import Collection, Iterator
 from inspect import isabstract
 
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.handlers import HANDLERS, fits_handler, handler_header
+from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method
+from roamcheck.nodes.values.identity import attributes
 
-from .lint import misspelled_handlers, used_names
+from .lint import (
+    Finding,
+    Mentions,
+    discarded_results,
+    hidden_handlers,
+    ignored_settings,
+    similar_names,
+    unpaired_handlers,
+    wrong_signatures,
+)
+
+NO_TIMER = "no timer is set; write def timers(self), or call self.set_timer"
 
 
-def node_class_errors(kind: type[Node]) -> Iterator[str]:
-    """Yield an error for each declaration that would be ignored or cannot work."""
+def node_class_findings(
+    kind: type[Node], mentions: Mentions, may_restart: bool
+) -> Iterator[Finding]:
+    """Report each declaration that would be ignored or cannot work."""
     name = kind.__name__
-    yield from misspelled_handlers(kind, exempt=vars(Node))
+    yield from similar_names(kind, mentions)
+    yield from discarded_results(kind)
     for setting in ("durable", "ignore"):
         value = getattr(kind, setting)
         is_collection = isinstance(value, Collection) and not isinstance(value, str)
         if not is_collection or not all(isinstance(item, str) for item in value):
-            yield f'{name}.{setting} must be a tuple of names, such as ("log",), got {value!r}'
-    defined = {event for event in HANDLERS if callable(getattr(kind, event, None))}
-    # `restart`, and `act` without `actions`, are no handlers. A class may use them as it likes.
-    ordinary = {"restart"} if "actions" in defined else {"restart", "act"}
-    defined -= ordinary & used_names(kind)
+            yield Finding(
+                f'{name}.{setting} must be a tuple of names, such as ("log",), got {value!r}'
+            )
     if isabstract(kind):
-        yield f"{name} is an abstract class"
+        yield Finding(f"{name} is an abstract class")
+    defined = {event for event in HANDLERS if has_method(kind, event)}
+    # `restart`, and `act` without `actions`, are no handlers. A class may use them as it likes.
     if "restart" in defined:
-        yield (
-            f"{name}.restart is never called: list the attributes that survive a crash in"
-            " `durable`, and recover in start()"
-        )
+        defined.remove("restart")
+        is_dead = "restart" not in mentions
+        if is_dead or (may_restart and fits_method(kind, "restart", "restart")):
+            yield Finding(
+                f"{name}.restart is not called after a crash: list the attributes that survive in"
+                " `durable`, recover in start(), and rename restart",
+                is_error=is_dead,
+            )
+    if "act" in defined and "actions" not in defined and "act" in mentions:
+        defined.remove("act")
+        yield from unpaired_handlers(kind, [("act", "actions")])
     for event, needed in (("timers", "timeout"), ("actions", "act"), ("act", "actions")):
         if event in defined and needed not in defined:
-            yield f"{name} has {event}(), but no method `{needed}`; write one"
-    if "timeout" in defined and isinstance(getattr(kind, "timers", None), property):
-        yield f"{name}.timers is a property, so it is never called; write def timers(self)"
-    if "timeout" in defined and "timers" not in defined and has_idle_timers(kind):
-        yield (
-            f"{name}.timers is data, so no timer is set; write def timers(self), or call"
-            " self.set_timer"
+            yield Finding(f"{name} has {event}(), but no method `{needed}`; write one")
+    if "timeout" in defined and "timers" not in defined:
+        yield from idle_timeout(kind, mentions)
+    yield from wrong_signatures(kind, sorted(defined))
+
+
+def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:
+    """Report a `timeout` handler for which nothing sets a timer. The class has no `timers`."""
+    name = kind.__name__
+    if isinstance(getattr(kind, "timers", None), property):
+        yield Finding(f"{name}.timers is a property, so it is never called; write def timers(self)")
+    if "set_timer" in mentions:
+        return
+    if hasattr(kind, "timers") or "timers" in mentions:
+        yield Finding(timers_as_data(kind), is_error="timeout" not in mentions)
+    else:
+        yield Finding(f"{name}.timeout is not used as a handler: {NO_TIMER}", is_error=False)
+
+
+def timers_as_data(kind: type[Node]) -> str:
+    return f"{kind.__name__}.timers is data, so {NO_TIMER}"
+
+
+def node_findings(node: Node, original: type[Node]) -> Iterator[Finding]:
+    """Report the attributes without effect of a live node, which began in class `original`."""
+    kind = type(node)
+    yield from hidden_handlers(node)
+    if not kind.stubs.items() <= original.stubs.items():
+        yield Finding(
+            f"{kind.__name__}.stubs has no effect on a node that began as a {original.__name__};"
+            " define the stubs in a common base class",
+            is_error=False,
         )
-    for event in sorted(defined):
-        if not fits_handler(getattr(kind, event), event):
-            yield f"{name}.{event}: wrong signature; expected {handler_header(event)}"
-
-
-def has_idle_timers(kind: type[Node]) -> bool:
-    """Return whether a class has data called `timers`, but no code that leads to `timeout`."""
-    has_data = hasattr(kind, "timers") or "timers" in used_names(kind)
-    return has_data and used_names(kind, follows_globals=True).isdisjoint(("set_timer", "timeout"))
+    stored = attributes(node)
+    for name in ignored_settings(node, stored):
+        if name in stored and stored[name] != getattr(kind, name):
+            yield Finding(
+                f"self.{name} has no effect in {kind.__name__}; set {name} in the class body",
+                is_error=False,
+            )

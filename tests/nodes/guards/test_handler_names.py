@@ -1,6 +1,7 @@
 """A name that looks like a handler is honoured, refused or reported, but never silently ignored."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partialmethod, singledispatchmethod, wraps
 
 import pytest
 
@@ -207,3 +208,296 @@ def test_misspelled_override_is_refused():
 
     with pytest.raises(ModelError, match="did you mean receive"):
         run(Typo(), GO)
+
+
+@dataclass(frozen=True)
+class FrozenCounter:
+    count: int = 0
+
+    def receive(self, sender, message):
+        return None
+
+    def bump(self, *arguments):
+        return replace(self, count=1)
+
+
+both_kinds = pytest.mark.parametrize("base", [Counter, FrozenCounter])
+
+
+def assert_warns(node, text, *moves):
+    result = run(node, *moves)
+    assert result.ok
+    assert sum(text in warning for warning in result.warnings) == 1
+
+
+@both_kinds
+def test_query_may_resemble_a_handler_that_the_class_lacks(base):
+    class Timed(base):
+        def started(self):
+            return self.count > 0
+
+    result = run(Timed(), GO)
+    assert result.ok
+    assert not result.warnings
+
+
+@both_kinds
+def test_similar_method_that_only_a_property_calls_is_not_refused(base):
+    class Timed(base):
+        def started(self):
+            return self.count.bit_length()
+
+    assert check(Network({"a": Timed()}, always=[lambda a: not a.started()])).ok
+
+
+@both_kinds
+def test_misspelled_handler_that_the_class_calls_is_reported(base):
+    class Typo(base):
+        def link_dwn(self, other):
+            return self.bump()
+
+        def receive(self, sender, message):
+            return self.link_dwn(sender) if self.count else None
+
+    assert_warns(Typo(), "did you mean link_down?", GO)
+
+
+@both_kinds
+def test_handler_name_in_another_style_is_reported(base):
+    assert_warns(type("Camel", (base,), {"onLinkDown": base.bump})(), "did you mean link_down?")
+
+
+@both_kinds
+def test_message_handler_that_getattr_finds_may_resemble_a_handler(base):
+    class Dispatcher(base):
+        def receive(self, sender, message):
+            return getattr(self, f"on_{message}")(sender)
+
+        def on_start(self, sender):
+            return self.bump()
+
+    assert is_violated(run(Dispatcher(), Tell("a", "start")))
+
+
+@both_kinds
+def test_hook_that_an_inherited_handler_calls_is_not_reported(base):
+    class Template(base):
+        def receive(self, sender, message):
+            return self._receive(sender, message)
+
+    class Concrete(Template):
+        def _receive(self, sender, message):
+            return None
+
+    assert not run(Concrete(), GO).warnings
+
+
+@both_kinds
+def test_static_and_class_methods_are_handlers(base):
+    class Static(base):
+        act = partialmethod(base.bump)
+
+        @staticmethod
+        def actions():
+            return [1]
+
+    class Shared(base):
+        timeout = base.bump
+
+        @classmethod
+        def timers(cls):
+            return {"tick": 1}
+
+    assert is_violated(run(Static()))
+    assert is_violated(run(Shared()))
+
+
+@both_kinds
+def test_single_dispatch_handler_dispatches_on_its_argument(base):
+    class Dispatcher(base):
+        def actions(self):
+            return [1]
+
+        @singledispatchmethod
+        def act(self, action):
+            return None
+
+        @act.register(int)
+        def _(self, action):
+            return self.bump()
+
+    assert is_violated(run(Dispatcher()))
+
+
+class Binder:
+    """A descriptor that cannot itself be called."""
+
+    def __get__(self, node, kind=None):
+        return self if node is None else node.bump
+
+
+@both_kinds
+@pytest.mark.parametrize(
+    "member", [property(lambda self: self.bump), property(lambda self, other: None), Binder()]
+)
+def test_handler_that_is_not_a_method_is_refused(base, member):
+    with pytest.raises(ModelError, match=r"link_down is a .*, so it is never called"):
+        run(type("Hidden", (base,), {"link_down": member})())
+
+
+def test_class_node_property_with_effects_is_refused_but_data_is_not():
+    class Data(Counter):
+        @property
+        def sent(self):
+            return self.count
+
+    class Effect(Counter):
+        @property
+        def start(self):
+            self.count = 1
+
+    assert not run(Data(), GO).warnings
+    with pytest.raises(ModelError, match="start is a property"):
+        run(Effect())
+
+
+@both_kinds
+def test_handler_from_getattr_is_reported(base):
+    class Proxy(base):
+        def __getattr__(self, name):
+            if name.startswith("_"):
+                raise AttributeError(name)
+            return self.bump
+
+    assert_warns(Proxy(), "supplied by __getattr__")
+
+
+def close_link(other):
+    return None
+
+
+def test_handler_that_a_frozen_node_puts_in_a_field_is_refused():
+    @dataclass(frozen=True)
+    class Late(FrozenCounter):
+        link_down: object = None
+
+        def receive(self, sender, message):
+            return replace(self, link_down=close_link)
+
+    network = Network({"a": Late(), "b": Late()}, moves=[GO, LinkDown("a", "b")])
+    with pytest.raises(ModelError, match="link_down is a field"):
+        check(network)
+
+
+def forgetful(handler):
+    @wraps(handler)
+    def wrapper(*arguments):
+        handler(*arguments)
+
+    return wrapper
+
+
+def test_frozen_node_that_drops_a_result_is_reported():
+    class Helper(FrozenCounter):
+        def receive(self, sender, message):
+            self.bump()
+
+    class Decorated(FrozenCounter):
+        receive = forgetful(FrozenCounter.bump)
+
+    assert_warns(Helper(), "write `return self.bump()`", GO)
+    assert_warns(Decorated(), "the decorator of Decorated.receive discards", GO)
+
+
+@both_kinds
+def test_call_of_a_generator_that_never_runs_is_reported(base):
+    class Lazy(base):
+        def work(self):
+            yield self.bump()
+
+        def receive(self, sender, message):
+            self.work()
+
+    assert_warns(Lazy(), "whose body never runs", GO)
+
+
+def test_constructor_that_would_not_run_is_refused():
+    class Asynchronous(Counter):
+        async def __init__(self):
+            self.count = 1
+
+    class Singleton(Counter):
+        def __new__(cls):
+            return object.__new__(cls)
+
+    with pytest.raises(ModelError, match=r"__init__.*async def"):
+        run(Asynchronous())
+    with pytest.raises(ModelError, match="a is already built"):
+        run(Singleton())
+
+
+def test_timer_table_that_is_never_used_is_reported():
+    class Unarmed(Table):
+        def link_down(self, other):
+            arm(self)
+
+    assert_warns(Unarmed(), "timers is data")
+
+
+def test_timeout_without_any_timer_is_reported():
+    assert_warns(type("Idle", (Counter,), {"timeout": Counter.bump})(), "no timer is set")
+
+
+def test_durable_on_the_instance_is_refused_at_a_restart():
+    class Late(Counter):
+        def receive(self, sender, message):
+            self.durable = ("count",)
+
+    assert run(Late(), GO).ok
+    with pytest.raises(ModelError, match=r"self\.durable has no effect"):
+        run(Late(), *REBOOT)
+
+
+STUBS = {"os.getcwd": close_link}
+
+
+@pytest.mark.parametrize(("setting", "value"), [("stubs", STUBS), ("ignore", ("count",))])
+def test_setting_in_the_wrong_place_is_reported(setting, value):
+    class Configured(Counter):
+        def __init__(self):
+            self.count = 0
+            setattr(self, setting, value)
+
+    assert_warns(Configured(), f"self.{setting} has no effect")
+    assert_warns(type("Frozen", (FrozenCounter,), {setting: value})(), f"{setting} applies only")
+
+
+def turning_into(**members):
+    new = type("New", (Counter,), members)
+
+    class Old(Counter):
+        def receive(self, sender, message):
+            self.__class__ = new
+
+    return Old()
+
+
+def test_class_that_a_node_turns_into_is_validated():
+    assert run(turning_into(), *REBOOT).ok
+    assert_warns(turning_into(stubs=STUBS), "New.stubs has no effect", GO)
+    with pytest.raises(ModelError, match="did you mean link_down"):
+        run(turning_into(link_dwn=Counter.bump), GO)
+    with pytest.raises(ModelError, match="the same `durable`"):
+        run(turning_into(durable=("count",)), *REBOOT)
+
+
+def test_similar_method_that_a_standard_base_class_calls_is_not_refused():
+    class Library(FrozenCounter):
+        __module__ = "sched"
+
+        def receive(self, sender, message):
+            return self.on_start(sender)
+
+        on_start = FrozenCounter.bump
+
+    assert is_violated(run(type("Derived", (Library,), {})(), GO))

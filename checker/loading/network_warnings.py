@@ -12,7 +12,11 @@ from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
-from roamcheck.model.compiler.properties import doubtful_pairs, partially_applied_properties
+from roamcheck.model.compiler.properties import (
+    doubtful_pairs,
+    partially_applied_properties,
+    unseen_inputs,
+)
 from roamcheck.model.interface import Model, StepKind
 
 if TYPE_CHECKING:
@@ -51,6 +55,9 @@ def network_warnings(
         for name, scope in partially_applied_properties(compiler):
             if name in holding:
                 yield Caveat(f"{name} was {scope}: a parameter named after a node is that node")
+        for name, scope in unseen_inputs(compiler):
+            if name in holding:
+                yield Caveat(f"{name} was {scope}")
         if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
             yield Caveat('overlapping reconnects were not explored; use transport="tcp"')
         # One example is enough.

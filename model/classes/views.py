@@ -78,11 +78,10 @@ class Views(ObjectLayer):
         """Return the live object for a local state. Any other argument is returned as it is."""
         if not isinstance(state, LocalState):
             return state
-        if not self.shares_copies:
-            return state.restore()
         if state not in self.copies:
             self.copies[state] = state.restore()
-        self.lent.add(state)
+        if self.shares_copies:
+            self.lent.add(state)
         return self.copies[state]
 
     def project(self, state: LocalState, fields: Fields) -> Projection:
@@ -106,6 +105,9 @@ class Views(ObjectLayer):
         A copy is compared after each property first sees it, before another can undo a change.
         """
         self.lent.clear()
+        # Even a fresh copy lasts for the whole call, so that `a is net.nodes["a"]`.
+        if not self.shares_copies:
+            self.copies.clear()
         try:
             result = prop.call({name: self.copy(state) for name, state in states.items()})
         except Exception:
@@ -119,7 +121,8 @@ class Views(ObjectLayer):
         return result
 
     def verify(self) -> None:
-        self.require_unchanged(self.copies)
+        if self.shares_copies:
+            self.require_unchanged(self.copies)
 
     def require_unchanged(self, states: Iterable[LocalState]) -> None:
         """Request a model that makes fresh copies, if a property has changed a shared one."""

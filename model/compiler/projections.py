@@ -46,7 +46,7 @@ class NodeProjection:
     def key_function(self, sample: Any) -> Projection:
         """Return the projection for all nodes of the sample's class."""
         # The stored fields behind the attributes that the property reads; None if unknown.
-        fields = fields_behind(self.reads.attributes, node_class(sample))
+        fields = fields_behind(self.reads, node_class(sample))
         # A mutable node is stored as a snapshot, whose fields only the object layer can read.
         if is_snapshot(sample):
             return lambda node: self.objects.projected_key(node, fields)
@@ -95,9 +95,7 @@ class PropertyReads:
         kinds: set[Any] = set(map(type, frozen))
         all_reads = [projection.reads for projection in self.by_parameter.values()]
         is_recognized = self.is_analyzed and all(
-            fields_behind(reads.attributes, kind) is not None
-            for reads in all_reads
-            for kind in kinds
+            fields_behind(reads, kind) is not None for reads in all_reads for kind in kinds
         )
         if is_recognized:  # then a node is compared with nothing but another node
             compares_nodes = any(reads.compares_nodes for reads in all_reads)

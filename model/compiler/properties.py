@@ -16,7 +16,9 @@ from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
+from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.analysis.none_results import none_is_success
+from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.snapshot import PropertyCall, node_class, unpack
 from roamcheck.nodes.violation import Violation
@@ -114,6 +116,11 @@ def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
         params = signature(func, eval_str=True).parameters.values()
     except NameError as error:
         raise ModelError(f"{name}: cannot resolve an annotation: {error}") from None
+    for param in params:
+        if param.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
+            raise ModelError(
+                f"{name}: the parameter {param.name!r} cannot collect nodes; use `net.nodes`"
+            )
     return {p.name: class_of(p.annotation) for p in params if p.default is p.empty}
 
 
@@ -277,6 +284,26 @@ def partially_applied_properties(compiler: NetworkCompiler) -> Iterator[tuple[st
                 )
 
 
+def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
+    """Yield the properties that ask for something that they do not get, each with a warning."""
+    kinds = {node_class(node) for nodes in compiler.initial_nodes for node in nodes.values()}
+    ignored = {attribute for kind in kinds if issubclass(kind, Node) for attribute in kind.ignore}
+    for name, (_, funcs) in declared_properties(compiler.net):
+        for func in funcs:
+            # Other defaults are the usual way to capture a value, as in `lambda a, b=b: ...`.
+            for param in signature(func, eval_str=True).parameters.values():
+                is_ranging = any(class_of(param.annotation) in kind.__mro__ for kind in kinds)
+                is_input = is_ranging or param.name in (*compiler.nodes, "net")
+                if param.default is None and is_input:
+                    yield name, f"checked only with {param.name}=None; remove that default"
+            reads = node_reads(func, required_parameters(func)) if ignored else None
+            for attribute in sorted(ignored & reads.attributes) if reads else ():
+                yield (
+                    name,
+                    f"checked for only some values of {attribute!r}; remove it from `ignore`",
+                )
+
+
 def make_predicate(
     compiler: NetworkCompiler,
     reads: PropertyReads,
@@ -427,7 +454,7 @@ class LazyNet(Net):
         if name not in NET_ATTRIBUTES:
             raise AttributeError(f"net has no attribute {name!r}, only {', '.join(NET_ATTRIBUTES)}")
         try:
-            value = NET_ATTRIBUTES[name](self.compiler, self.values)
+            value: Any = NET_ATTRIBUTES[name](self.compiler, self.values)
         except Exception as error:
             object.__setattr__(self, "interruption", error)
             raise

@@ -23,6 +23,7 @@ class NodeReads(NamedTuple):
     """The attributes that a function and its helpers read from nodes and from `net`."""
 
     attributes: frozenset[str]
+    uncalled: frozenset[str]  # those of them that are not called on the spot
     net_attributes: frozenset[str]
     compares_nodes: bool  # with `is`
 
@@ -39,21 +40,25 @@ def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
     except Escapes:
         return None
     return NodeReads(
-        frozenset(flow.attributes), frozenset(flow.net_attributes), flow.compares_nodes
+        attributes=frozenset(flow.attributes),
+        uncalled=frozenset(flow.uncalled),
+        net_attributes=frozenset(flow.net_attributes),
+        compares_nodes=flow.compares_nodes,
     )
 
 
-def fields_behind(attributes: Iterable[str], kind: Any) -> tuple[str, ...] | None:
-    """Return these attributes of class `kind`, and all that the methods among them may read.
+def fields_behind(reads: NodeReads, kind: Any) -> tuple[str, ...] | None:
+    """Return the attributes read from class `kind`, and all that the methods among them read.
 
     Returns None if that cannot be determined: the class has an attribute hook or an unknown
-    descriptor, or a method uses `self` as a whole.
+    descriptor, a method uses `self` as a whole, or a bound method is used as a value.
     """
     if hasattr(kind, "__getattr__") or isinstance(kind.__getattribute__, FunctionType):
         return None
     flow = NodeFlow()
     fields: set[str] = set()
-    flow.attributes.update(attributes)
+    flow.attributes.update(reads.attributes)
+    flow.uncalled.update(reads.uncalled)
     # Following a method adds the attributes that it reads, so repeat until none is new.
     while pending := flow.attributes - fields:
         name = min(pending)
@@ -66,13 +71,16 @@ def fields_behind(attributes: Iterable[str], kind: Any) -> tuple[str, ...] | Non
                 return None
         elif hasattr(member, "__get__") and type(member).__name__ not in FIELD_DESCRIPTORS:
             return None
+    # A bound method holds its node, and shows it through `repr`, `==` and `__self__`.
+    if any(type(getattr_static(kind, name, None)) is FunctionType for name in flow.uncalled):
+        return None
     return tuple(sorted(fields))
 
 
 def fields_read(function: Any, parameter: str, kind: Any) -> tuple[str, ...] | None:
     """Return the attributes that `function` may read from an argument of class `kind`."""
     reads = node_reads(function, [parameter])
-    return None if reads is None else fields_behind(reads.attributes, kind)
+    return None if reads is None else fields_behind(reads, kind)
 
 
 def field_getter(fields: tuple[str, ...], kind: type) -> Callable[[Any], tuple[Any, ...]]:

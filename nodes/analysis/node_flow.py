@@ -39,7 +39,8 @@ from .node_shapes import (
     widen,
 )
 
-REFLECTION = {"locals", "vars", "eval", "exec", "super", "f_locals", "__self__", "__closure__"}
+# Names that lead to a node unseen. An AttributeError has the object that it is about in `obj`.
+REFLECTION = {"locals", "vars", "eval", "exec", "super", "f_locals", "__closure__", "obj"}
 # The analysis gives up beyond these limits, and so on any recursion.
 MAX_DEPTH = 16
 MAX_CALLS = 500
@@ -73,6 +74,7 @@ class NodeFlow:
 
     def __init__(self) -> None:
         self.attributes: set[str] = set()  # read from any node
+        self.uncalled: set[str] = set()  # those of them that are not called on the spot
         self.net_attributes: set[str] = set()  # read from a property's `net` argument
         self.compares_nodes = False  # with `is`
         self.may_slice = False  # an unknown index was taken to select one node
@@ -116,10 +118,12 @@ class NodeFlow:
         self.depth -= 1
         return result
 
-    def attribute(self, owner: Shape, name: str) -> Shape:
+    def attribute(self, owner: Shape, name: str, is_called: bool = False) -> Shape:
         """Record that an attribute is read, and return its shape."""
         if owner is Tracked.NODE:
             self.attributes.add(name)
+            if not is_called:
+                self.uncalled.add(name)
         elif owner is Tracked.NET:
             self.net_attributes.add(name)
             return Tracked.NODES_BY_NAME if name == "nodes" else None
@@ -270,7 +274,8 @@ class CallAnalysis:
                 # Before a call, this load and the next also push a padding entry, NULL.
                 stack += [look_up(self.namespace, op.argval), *[Marker.NULL] * (growth - 1)]
             case "LOAD_ATTR" | "LOAD_METHOD":
-                stack += [self.flow.attribute(stack.pop(), op.argval), *[Marker.NULL] * growth]
+                member = self.flow.attribute(stack.pop(), op.argval, is_called=growth > 0)
+                stack += [member, *[Marker.NULL] * growth]
             case "COPY":
                 stack[-op.argval] = widen(stack[-op.argval])  # a list with an alias is not new
                 stack.append(stack[-op.argval])

@@ -330,3 +330,41 @@ def test_the_default_equality_of_frozen_nodes_still_finds_a_constant():
         return sum(node == opened for node in net.nodes.values() if type(node) is Gate) <= 1
 
     check(pair(Gate, always=[counted])).assert_violated("counted")
+
+
+@engines
+def test_a_property_that_changes_a_node_still_finds_it_in_the_network(engine):
+    def is_listed_once(a, net):
+        a.log.append("seen")
+        return [node is a for node in net.nodes.values()] == [True, False]
+
+    check(pair(Replica, always=[is_listed_once]), engine=engine).assert_holds()
+
+
+def test_a_parameter_cannot_collect_nodes():
+    def mutex(**processes: Process):
+        return sum(p.phase == "critical" for p in processes.values()) <= 1
+
+    with pytest.raises(ModelError, match="'processes' cannot collect nodes"):
+        check(pair(Process, always=[mutex]))
+
+
+def test_a_node_parameter_that_keeps_its_default_is_reported():
+    def mutex(p: Process, q: Process = None, net=None, limit=None):
+        return q is None or "idle" in (p.phase, q.phase)
+
+    assert check(pair(Process, always=[mutex])).warnings == (
+        "mutex was checked only with q=None; remove that default",
+        "mutex was checked only with net=None; remove that default",
+    )
+
+
+def test_a_property_that_reads_an_ignored_attribute_is_reported():
+    class Forgetful(Replica):
+        ignore = ("log",)
+
+    def is_empty(a):
+        return not a.log
+
+    warnings = check(pair(Forgetful, always=[is_empty])).warnings
+    assert any("is_empty was checked for only some values of 'log'" in text for text in warnings)

@@ -93,6 +93,13 @@ def matched(p):
     return True
 
 
+def through_an_exception(p):
+    try:
+        return p.missing
+    except AttributeError as error:
+        return error.obj.term
+
+
 def decorated(function):
     return wraps(function)(lambda **nodes: function(**nodes))
 
@@ -137,6 +144,9 @@ def test_direct_reads_are_found(function, expected):
         lambda p: [x for x in p],  # noqa: C416
         lambda p, q: p is q,
         lambda p, q: getattr(p, q.role),
+        lambda p: repr(p.leads),
+        lambda p: p.leads.__self__.log,
+        through_an_exception,
     ],
 )
 def test_any_other_use_means_the_whole_node(function):

@@ -41,12 +41,7 @@ def require_applicable(layout: NetworkLayout, selected: Collection[str]) -> None
             raise SymmetryUnavailable(
                 f"it is unsound for the liveness property {name}; select the others with --property"
             )
-    # The remaining cases are built-in steps whose order of events a renaming would change.
-    if net.world == "ideal" and net.disconnects and (layout.observers or net.at_once):
-        raise SymmetryUnavailable(
-            "in the ideal world, monitors and at_once links see the two ends of a disconnect in a"
-            " fixed order"
-        )
+    # A renaming would change the order of events in this built-in step.
     if net.order == "any" and any(
         layout.has_handler(sender, "returned") for sender, _ in layout.breakable_links
     ):

@@ -188,3 +188,14 @@ def test_either_end_may_notice_a_disconnect_first_in_the_ideal_world(names):
     nodes = {**dict.fromkeys(names, End()), "lock": Lock()}
     network = Network(nodes, links=[("a", "b")], world="ideal", disconnects=1, always=[b_loses])
     assert check(network)["b_loses"].trace is not None
+
+
+def test_symmetry_applies_to_a_disconnect_that_a_monitor_sees():
+    class End(Node):
+        def link_down(self, other):
+            self.note("lock", self.name)
+
+    nodes = {"a": End(), "b": End(), "lock": Lock()}
+    network = Network(nodes, links=[("a", "b")], world="ideal", disconnects=1)
+    assert check(network).stats.states == 3
+    assert check(replace(network, symmetric=[("a", "b")])).stats.states == 2

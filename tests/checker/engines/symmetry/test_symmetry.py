@@ -165,7 +165,6 @@ class Returning(Fragile):
         ({"symmetric": [("a",)]}, "two nodes"),
         ({"nodes": dict.fromkeys(NAMES, Ignoring())}, "ignore"),
         ({"nodes": dict.fromkeys(NAMES, Returning()), "order": "any", "disconnects": 1}, "sorted"),
-        ({"world": "ideal", "disconnects": 1, "at_once": [("a", "b")]}, "fixed order"),
         (relayed(lambda: Name.c), "plain str"),
     ],
 )

@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from inspect import getattr_static
-from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from types import AsyncGeneratorType, CoroutineType, GeneratorType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
 from .errors import ModelError
@@ -287,6 +287,8 @@ def initialize(
     # A crash loses all attributes and timers. The durable attributes are put back below.
     vars(node).clear()
     vars(node)["name"] = effects.name
+    if isinstance(getattr(kind, "name", None), MemberDescriptorType):  # a slot hides that entry
+        object.__setattr__(node, "name", effects.name)
     effects.timers.clear()
     if kind.__init__ is object.__init__ and (args or kwargs):
         effects.refuse(f"{kind.__name__}() takes no arguments")

@@ -270,10 +270,12 @@ def is_callable_as(value: object, event: str) -> bool:
 
 
 def looks_like_handler(node: Any, name: str) -> bool:
-    """Return whether a property evaluates to a handler, or to what a frozen node's returns."""
+    """Return whether a property evaluates to a handler, or behaves like one."""
+    before = attributes(node)
     value = value_of(node, name)
     if isinstance(node, Node):
-        return is_callable_as(value, name)
+        has_changed = any(before.get(key) is not new for key, new in attributes(node).items())
+        return is_callable_as(value, name) or (value is None and has_changed)
     # A handler may return (node, sends).
     first = value[0] if type(value) is tuple and len(value) == 2 else value
     is_timers = name == "timers" and isinstance(value, dict)

@@ -37,6 +37,7 @@ def node_class_findings(
             yield Finding(
                 f'{name}.{setting} must be a tuple of names, such as ("log",), got {value!r}'
             )
+    yield from hidden_declarations(kind)
     if isabstract(kind):
         yield Finding(f"{name} is an abstract class")
     defined = {event for event in HANDLERS if has_method(kind, event)}
@@ -59,6 +60,22 @@ def node_class_findings(
     if "timeout" in defined and "timers" not in defined:
         yield from idle_timeout(kind, mentions)
     yield from wrong_signatures(kind, sorted(defined))
+
+
+def hidden_declarations(kind: type[Node]) -> Iterator[Finding]:
+    """Warn of each class attribute that one of `Node` takes precedence over."""
+    for base in kind.__mro__[kind.__mro__.index(Node) + 1 :]:
+        for setting in ("durable", "ignore", "stubs"):
+            value = vars(base).get(setting)
+            if isinstance(value, Collection) and value and not getattr(kind, setting):
+                yield Finding(
+                    f"{base.__name__}.{setting} has no effect in {kind.__name__}; list"
+                    f" {base.__name__} before Node among its bases",
+                    is_error=False,
+                )
+    if has_method(kind, "name"):
+        text = f"{kind.__name__}.name is hidden by the node's name; rename the method"
+        yield Finding(text, is_error=False)
 
 
 def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:

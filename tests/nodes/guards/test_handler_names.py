@@ -501,3 +501,27 @@ def test_similar_method_that_a_standard_base_class_calls_is_not_refused():
         on_start = FrozenCounter.bump
 
     assert is_violated(run(type("Derived", (Library,), {})(), GO))
+
+
+def test_class_node_property_that_changes_the_node_through_a_method_is_refused():
+    with pytest.raises(ModelError, match="start is a property"):
+        run(type("Effect", (Counter,), {"start": property(lambda self: self.bump())})())
+
+
+def test_declaration_that_node_hides_is_reported():
+    class Persistent:
+        durable = ("count",)
+
+    assert not run(type("Kept", (Persistent, Counter), {})(), GO).warnings
+    assert_warns(type("Lost", (Counter, Persistent), {})(), "list Persistent before Node")
+    assert_warns(type("Named", (Counter,), {"name": Counter.bump})(), "hidden by the node's name")
+
+
+def test_name_may_be_a_slot():
+    class Slotted(Counter):
+        __slots__ = ("name",)
+
+        def receive(self, sender, message):
+            self.count = self.name == "a"
+
+    assert is_violated(run(Slotted(), GO))

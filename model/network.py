@@ -208,7 +208,7 @@ class Network:
     rests: bool = False  # termination: every fair execution ends once the moves are over
     sometimes: Iterable[Property] = ()  # reachability
     leads_to: Iterable[tuple[Property, Property]] = ()
-    harmless: Iterable[str] = ()  # globals that class nodes may change, such as "lib.CACHE"
+    harmless: Iterable[str] = ()  # globals that may change, such as "lib.CACHE"
     describe: Callable[[Any], str] | None = None  # formats a message for traces
     transport: str = "link"  # "tcp": connections may overlap, and a crash ends them
     crashes: float | Mapping[str, float] = 0  # in total or by node; each is followed by a restart

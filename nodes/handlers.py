@@ -102,7 +102,7 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     if guard.is_needed:
         guard.verify(where)
     # A second call tests determinism. A new lambda or sentinel would differ on each call.
-    should_repeat = guard.shared.should_repeat() or has_new_objects(outcomes, known_objects)
+    should_repeat = guard.should_repeat() or has_new_objects(outcomes, known_objects)
     if has_sets:
         outcomes = outcomes_in_any_order(where, node, order, outcomes, should_repeat)
     elif should_repeat:

@@ -25,15 +25,17 @@ class Observations:
         self.compiler = None if self.builder is None else self.builder.compiler
 
     def collect(self) -> list[Observation]:
-        """Return them all. Raises ModelError if a class node has changed state outside itself."""
+        """Return them all. Raises ModelError if the user's code has a hidden dependency."""
         if self.builder is None or self.compiler is None:
             return []
         result: list[Observation] = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
         result += [("timer", *timer) for timer in self.compiler.deferred_timers.items()]
         for name, places in self.model.exceeded_bounds.items():
             result += [("bound", name, place) for place in sorted(places)]
-        if (lowering := self.builder.lowering) is not None:
-            with self.builder.system.imports():
+        with self.builder.system.imports():
+            self.builder.guards.verify()
+            result += [("doubt", "", text) for text in self.builder.guards.warnings()]
+            if (lowering := self.builder.lowering) is not None:
                 result += [("warning", "", text) for text in lowering.verified_warnings()]
         return result
 
@@ -41,12 +43,15 @@ class Observations:
         """Add the observations of another process: facts for warnings, which its search noted.
 
         Each is (kind, subject, detail): an "event" that occurred, a "timer" of a node that was
-        deferred for a peer, a "bound" and the place that exceeded it, or a "warning" and its text.
+        deferred for a peer, a "bound" and the place that exceeded it, or the text of a "warning"
+        about class nodes or a "doubt" about other code.
         """
         for kind, subject, detail in observations:
             assert self.builder is not None
             assert self.compiler is not None
-            if kind == "event":
+            if kind == "doubt":
+                self.builder.guards.notes[detail] = None
+            elif kind == "event":
                 self.compiler.events_seen.add((subject, detail))
             elif kind == "timer":
                 self.compiler.deferred_timers.setdefault(subject, detail)

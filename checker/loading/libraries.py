@@ -8,7 +8,7 @@ from hashlib import sha256
 from importlib.util import find_spec
 from pathlib import Path
 
-from roamcheck.nodes.analysis.definitions import is_user_code
+from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.errors import ModelError
 
 

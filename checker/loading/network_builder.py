@@ -18,6 +18,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, for
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.execution import DiallingDetected
+from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import (
@@ -78,6 +79,7 @@ class NetworkBuilder(ModelBuilder):
         self.model: Model | None = None  # only while `with_layout` runs
         # The memoized handler calls of immutable nodes, kept so that a rebuild repeats none.
         self.reactions: dict[Any, Any] = {}
+        self.guards = NetworkGuards(system.network)
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         """Return `use(model, layout)`, where `layout` maps nodes and links to parts of the state.
@@ -88,6 +90,8 @@ class NetworkBuilder(ModelBuilder):
         with self.system.imports():
             if self.lowering is not None:  # the caller may have changed globals since the last use
                 self.lowering.nodes.guards.rebase()
+            if self.model is None:
+                self.guards = self.guards.renewed()
             try:
                 while True:
                     try:
@@ -136,6 +140,7 @@ class NetworkBuilder(ModelBuilder):
         system = self.system
         if self.model is None or self.compiler is None:
             self.compiler = self.new_compiler()
+            self.compiler.guards = self.guards
             model = compile_model(self.compiler, system.name, system.excluded_failures)
             model = restricted(model, system.selected)
             # The engines keep their memo tables in `learned`, for the next search of this model.
@@ -185,9 +190,10 @@ class NetworkBuilder(ModelBuilder):
         return symmetric_compiler(self.lowering, self.system.selected, *arguments)
 
     def verify(self) -> None:
-        """Finish the deferred checks of class nodes. Raises ModelError or RebuildModel."""
+        """Finish the deferred checks of the user's code. Raises ModelError or RebuildModel."""
         if self.lowering is not None:
             self.lowering.verify()
+        self.guards.verify()
 
     def merge_dict_orders(self, merges: bool) -> None:
         """Choose whether states of class nodes that differ only in dict order count as one."""
@@ -219,6 +225,7 @@ class NetworkBuilder(ModelBuilder):
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         yield from self.system.symmetry_notes()
+        yield from self.guards.warnings()
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
 
     def library_hashes(self) -> dict[str, str]:

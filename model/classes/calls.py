@@ -36,6 +36,7 @@ from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import SetOrders
 
+from .arguments import ArgumentGuard
 from .packets import Packer, is_atomic, is_immutable
 
 T = TypeVar("T")
@@ -59,6 +60,7 @@ class NodeDefinition(NamedTuple):
     packer: Packer
     guards: Guards
     observes_send_order: bool  # whether the order of sends to different nodes can matter
+    argument_guard: ArgumentGuard | None = None  # if other code holds a mutable argument too
 
     @property
     def references(self) -> References:
@@ -167,8 +169,17 @@ class ScriptedCall(Effects):
                     return run_query(self, self.node, call.event)
                 return run_handler(self, self.node, call.event, arguments, call.connection)
 
+            guard = definition.argument_guard if is_guarded else None
+            if guard is not None:
+                copies = (
+                    guard.watch_arguments(*arguments[0]) if is_new else guard.watch_node(self.node)
+                )
             with definition.stubs:
                 result = definition.guards.run(invoke, self.refuse) if is_guarded else invoke()
+            if guard is not None:
+                guard.verify(definition.name, copies)
+                if is_new:
+                    guard.locate(self.node, copies)
             if is_new:
                 # `result` has the initial values that a restart replaced by durable ones.
                 self.require_unshared(result)

@@ -8,19 +8,18 @@ which dict orders are irrelevant, and is replaced when an assumption fails.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 from dataclasses import replace
-from functools import cache, cached_property
-from itertools import count
+from functools import cached_property
 from typing import Any
 
+from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
-from roamcheck.model.network import Move, Network, Tell
+from roamcheck.model.network import Network, Tell
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.holes import NO_SOURCE
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
-from roamcheck.nodes.guards.mutation import REPEATED_CALLS, ReachableState
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
@@ -28,6 +27,7 @@ from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import MAX_PERMUTED
 
+from .arguments import SharedArguments
 from .calls import NodeDefinition
 from .merging import Merger
 from .packets import Packer
@@ -86,6 +86,7 @@ class ClassNodes:
         self.references = References([[*map(dict, network.initial_nodes())], network])
         # Detects handlers that change shared state, or use clocks, randomness or I/O.
         self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
+        self.shared_arguments = SharedArguments(network, self.guards.shared)
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
@@ -93,7 +94,7 @@ class ClassNodes:
             may_restart=may_restart(network),
             may_merge=merges_dicts,
             validate=self.validate_node,
-            should_repeat=repeat_policy(network),
+            should_repeat=self.guards.should_repeat,
         )
         self.observes_send_order = observes_send_order(network)
         self.findings = Findings(self.guards)  # warnings shared with other processes
@@ -139,6 +140,7 @@ class ClassNodes:
             packer=self.packer,
             guards=self.guards,
             observes_send_order=self.observes_send_order,
+            argument_guard=self.shared_arguments.of_node(blueprint),
         )
 
 
@@ -186,7 +188,8 @@ class Lowering:
         self.verify()
         table = self.nodes.table
         # The warnings are recomputed when new code has run, or a large set was first sampled.
-        progress = len(self.nodes.guards.executed), table.sampled_call is None
+        shares = self.nodes.shared_arguments.warning is not None
+        progress = len(self.nodes.guards.executed) + shares, table.sampled_call is None
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress
@@ -212,6 +215,8 @@ class Lowering:
         for warnings in self.nodes.handler_warnings.values():
             yield from warnings
         yield from self.nodes.guards.warnings()
+        if warning := self.nodes.shared_arguments.warning:
+            yield warning
         if (call := table.sampled_call) is not None:
             yield (
                 f"{call.name}.{call.event} iterates over a set of more than {MAX_PERMUTED} members,"
@@ -257,29 +262,7 @@ def guard_roots(network: Network) -> Iterator[object]:
     """Yield the values that the network passes to its nodes, and its property functions."""
     yield from ((blueprint.args, blueprint.kwargs) for blueprint in network.blueprints())
     yield from ((move.message,) for move in network.all_moves() if isinstance(move, Tell))
-    yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
-    yield from (network.within, *(function for pair in network.leads_to for function in pair))
-
-
-def repeat_policy(network: Network) -> Callable[[], bool]:
-    """Return a function that says whether to run the next handler twice, to test its determinism.
-
-    The first REPEATED_CALLS always run twice. So do all of them if the network declares `harmless`
-    state, which may change. Otherwise a scan of the reachable code decides.
-    """
-    scan = cache(lambda: ReachableState([*node_inputs(network)]))  # a short search never needs it
-    calls = count()
-    return lambda: next(calls) < REPEATED_CALLS or bool(network.harmless) or scan().should_repeat()
-
-
-def node_inputs(network: Network) -> Iterator[object]:
-    """Yield the values from which all code that a handler can run is reachable."""
-    for node in (node for nodes in network.initial_nodes() for node in nodes.values()):
-        yield (node.kind, node.args, node.kwargs) if isinstance(node, Blueprint) else node
-    for move in network.all_moves():
-        # A `Tell` contributes its message, and a function move itself. Other moves hold no code.
-        if isinstance(move, Tell) or not isinstance(move, Move):
-            yield getattr(move, "message", move)
+    yield from property_functions(network)
 
 
 def observes_send_order(network: Network) -> bool:

@@ -12,7 +12,7 @@ from functools import cache, cached_property, partial
 from inspect import signature
 from itertools import combinations, permutations
 from types import MappingProxyType
-from typing import Any
+from typing import Any, TypeVar
 
 from roamcheck.model.interface import SlotSpec, Value, extend
 from roamcheck.model.network import (
@@ -31,6 +31,7 @@ from roamcheck.nodes.guards.lint import accepted_warnings
 from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
+from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.values.identity import (
     attributes,
@@ -40,11 +41,13 @@ from roamcheck.nodes.values.identity import (
     node_identity,
 )
 from roamcheck.nodes.values.set_order import call_order_free
+from roamcheck.nodes.values.snapshot import is_snapshot
 
 from .budget import NetworkBudget
 from .channels import append_distinct, append_unordered
 from .dialling import enqueue
 from .execution import StepExecution
+from .guards import NetworkGuards
 from .layout import (
     BUDGET,
     GROUND,
@@ -66,6 +69,7 @@ from .validation import (
     validate_network,
 )
 
+T = TypeVar("T")
 MAX_REACTIONS = 10_000  # memoized handler calls
 MONITOR_EVENTS = {"sent", "arrived", "noted"}
 WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
@@ -85,6 +89,7 @@ class NetworkLayout(NodeLayout):
         resets a node. Both need extra slots.
         """
         self.net = net
+        self.guards = NetworkGuards(net)
         self.initial_nodes = validate_network(net)
         # Memoized handler calls: by input, each outcome as (new state, sends).
         self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
@@ -277,15 +282,18 @@ class NetworkLayout(NodeLayout):
             return outcomes
         if len(self.reactions) >= MAX_REACTIONS:
             self.reactions.clear()
+        react = partial(
+            state.react,
+            node_name,
+            event,
+            *arguments,
+            known=self.possible_peers[node_name],
+            order=self.send_orders[node_name],
+            connection=connection,
+        )
         try:
-            outcomes = self.reactions[key] = state.react(
-                node_name,
-                event,
-                *arguments,
-                known=self.possible_peers[node_name],
-                order=self.send_orders[node_name],
-                connection=connection,
-            )
+            where = HandlerCall(node_name, event, arguments)
+            outcomes = self.reactions[key] = self.guarded(where, state, react)
         except RecursionError:
             # A send to a disconnected peer calls `returned` at once, which recurses if it resends.
             if not self.has_handler(node_name, "returned"):
@@ -296,9 +304,17 @@ class NetworkLayout(NodeLayout):
             ) from None
         return outcomes
 
+    def guarded(self, where: object, state: NodeState, call: Callable[[], T]) -> T:
+        """Return the result of a call on a node. A class node brings its own guards."""
+        return call() if is_snapshot(state.node) else self.guards.steps.call(where, identity, call)
+
+    def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
+        where = f"{type(state.node).__name__}.{event}()"
+        return self.guarded(where, state, partial(ask, state))
+
     @cached_property
     def timers_of(self) -> Callable[[NodeState], Any]:
-        return memoize(call_timers, MAX_REACTIONS)
+        return memoize(partial(self.query, "timers", call_timers), MAX_REACTIONS)
 
     def timers(self, state: Any) -> Mapping[str, float]:
         """Return a node's active timers, in seconds by name. A crashed node has none."""
@@ -316,7 +332,7 @@ class NetworkLayout(NodeLayout):
 
     @cached_property
     def actions_of(self) -> Callable[[NodeState], tuple[Any, ...]]:
-        return memoize(call_actions, MAX_REACTIONS)
+        return memoize(partial(self.query, "actions", call_actions), MAX_REACTIONS)
 
     def actions(self, state: Any) -> tuple[Any, ...]:
         """Return what the node's `actions()` lists; nothing if it is down or has no `act`."""
@@ -377,10 +393,7 @@ class NetworkLayout(NodeLayout):
     def evaluate_move(self, move: Callable[[Any], object], argument: object) -> Change | str:
         """Call a function move, and return its validated change or why it is disabled."""
         name = getattr(move, "__name__", "happens")
-        # The move must not mutate its argument or captured state, nor depend on a set's order.
-        guard = MutationGuard(None, (move, argument))
-        change = call_order_free(name, move, argument, change_key)
-        guard.verify(name)
+        change = self.guards.steps.call(name, change_key, call_move, name, move, argument)
         if not isinstance(change, Change | str):
             raise ModelError(
                 f"{name} must return a Change or a string that says why not, got {change!r}"
@@ -484,6 +497,14 @@ class NetworkLayout(NodeLayout):
             SlotSpec(slot_label(name), self.append_function(name, append), nonempty_guard(name))
             for name in self.names
         )
+
+
+def call_move(name: str, move: Callable[[Any], object], argument: object) -> object:
+    """Call a function move. Raises ModelError unless it is a pure function of its argument."""
+    guard = MutationGuard(None, (move, argument))
+    change = call_order_free(name, move, argument, change_key)
+    guard.verify(name)
+    return change
 
 
 def change_key(change: object) -> str:

@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from inspect import Parameter, signature, unwrap
 from itertools import product
+from operator import is_
 from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
@@ -323,6 +324,7 @@ def make_predicate(
     call: PropertyCall = partial(call_property, func, property_kind)
     if reads.identity is not None:
         call = partial(call_on_copies, call, reads.identity, bindings)
+    call = partial(compiler.guards.properties.call, function_label(func), partial(is_, True), call)
     # Takes the arguments by name, and gives the function live copies of mutable nodes.
     call = compiler.objects.adapt_property(func, call)
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}

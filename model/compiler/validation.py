@@ -53,8 +53,6 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
     # A Snapshot stands for a subclass of Node, whose class is checked elsewhere. Every other node
     # is stored in states as it is, so it must be immutable and hashable.
     frozen = [(name, node) for name, node in named if not isinstance(node, Snapshot)]
-    if net.harmless and len(frozen) == len(named):
-        raise ModelError("harmless applies only to subclasses of roamcheck.Node")
     for kind in dict.fromkeys(type(node) for _, node in frozen):
         if is_dataclass(kind) and not kind.__dataclass_params__.frozen:  # type: ignore[attr-defined]
             raise ModelError(

@@ -11,13 +11,14 @@ import sys
 from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
-from dis import get_instructions, opmap
 from enum import Enum
 from functools import partial
 from importlib import import_module
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
+from roamcheck.nodes.analysis.bytecode import imports
+from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code, top_level
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical, is_standard
 from roamcheck.nodes.values.snapshot import Packet, Snapshot, node_class
 
@@ -51,10 +52,8 @@ def is_reference(value: Any) -> bool:
 
 def is_library(definition: Any, packages: Container[str]) -> bool:
     """Return whether a class or function is installed code outside the nodes' own `packages`."""
-    package = str(definition.__module__).partition(".")[0]
-    file = getattr(sys.modules.get(definition.__module__), "__file__", None) or ""
-    is_installed = package == "roamcheck" or "site-packages" in file or "dist-packages" in file
-    return is_standard(definition) or (is_installed and package not in packages)
+    is_own = is_user_code(definition) or top_level(str(definition.__module__)) in packages
+    return is_standard(definition) or not is_own
 
 
 def declared_types(nodes: Iterable[Any]) -> Iterator[type]:
@@ -64,7 +63,7 @@ def declared_types(nodes: Iterable[Any]) -> Iterator[type]:
         yield from record_types(values)
         for module in values:
             is_module = isinstance(module, ModuleType) and not is_standard(module)
-            if is_module and module.__name__.partition(".")[0] != "roamcheck":
+            if is_module and not is_roamcheck(module):
                 yield from record_types(vars(module).values())
 
 
@@ -76,7 +75,7 @@ def imported_classes(nodes: Iterable[Any]) -> Iterator[type]:
         origins = (value.__module__ for value in values if isinstance(value, type | FunctionType))
         sources += filter(None, map(sys.modules.get, origins))
         for module in dict.fromkeys(sources):
-            if not is_standard(module) and module.__name__.partition(".")[0] != "roamcheck":
+            if not is_standard(module) and not is_roamcheck(module):
                 kinds = (value for value in vars(module).values() if isinstance(value, type))
                 yield from (kind for kind in kinds if not is_standard(kind))
 
@@ -156,11 +155,7 @@ def function_referents(function: FunctionType) -> Iterator[Any]:
 
 def local_imports(codes: Iterable[CodeType], package: str | None) -> Iterator[ModuleType]:
     """Yield the modules that function bodies import; the receiver may never run that code."""
-    # Every second byte is an opcode. An import's relative level is loaded two instructions before
-    # it.
-    for code in (code for code in codes if opmap["IMPORT_NAME"] in code.co_code[::2]):
-        steps = [step for step in get_instructions(code) if step.opname != "EXTENDED_ARG"]
-        for level, step in zip(steps, steps[2:], strict=False):
-            if step.opname == "IMPORT_NAME":
-                with suppress(ImportError, TypeError):
-                    yield import_module("." * level.argval + step.argval, package)
+    for code in codes:
+        for name, _, level in imports(code):
+            with suppress(ImportError, TypeError):
+                yield import_module("." * level + name, package)

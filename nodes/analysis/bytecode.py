@@ -19,13 +19,13 @@ def nested_code(code: CodeType) -> Iterator[CodeType]:
             yield from nested_code(constant)
 
 
-def global_names(code: CodeType) -> Iterator[str]:
+def global_names(code: CodeType, only_reads: bool = False) -> Iterator[str]:
     """Yield the globals that `code` reads or writes. Avoids `dis`, which is slow on libraries."""
     prefix = 0  # the high bits of the next argument, from EXTENDED_ARG
     for opcode, argument in zip(code.co_code[::2], code.co_code[1::2], strict=True):
         if opcode == LOAD_GLOBAL:
             yield code.co_names[(prefix | argument) >> 1]  # the lowest bit is a flag
-        elif opcode in OTHER_GLOBAL_OPCODES:
+        elif opcode in OTHER_GLOBAL_OPCODES and not only_reads:
             yield code.co_names[prefix | argument]
         prefix = (prefix | argument) << 8 if opcode == EXTENDED_ARG else 0
 

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dis import get_instructions
 from functools import cached_property, partial
-from types import CodeType, FunctionType, MethodType, ModuleType
+from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.values.identity import SCALARS, attributes, canonical, is_standard
+from roamcheck.nodes.values.identity import SCALARS, attributes, canonical
 
-from .origins import is_user_path
+from .bytecode import global_names, nested_code
+from .origins import is_roamcheck, is_user_code
 
 Scope = Callable[[Any], bool]
 WRAPPERS: dict[type, tuple[str, ...]] = {
@@ -96,33 +95,6 @@ def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple
     yield from enumerate(function.__defaults__ or ())
     yield from sorted((function.__kwdefaults__ or {}).items())
     if enters(function):
-        for name in sorted({*global_names(function.__code__)}):
-            yield name, function.__globals__.get(name)
-
-
-def global_names(code: CodeType) -> Iterator[str]:
-    """Yield the globals that `code`, or any function nested in it, reads."""
-    yield from (op.argval for op in get_instructions(code) if op.opname == "LOAD_GLOBAL")
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from global_names(constant)
-
-
-def module_name(definition: Any) -> str:
-    return str(definition.__name__ if isinstance(definition, ModuleType) else definition.__module__)
-
-
-def is_roamcheck(definition: Any) -> bool:
-    return module_name(definition).partition(".")[0] == "roamcheck"
-
-
-def is_user_code(definition: Any) -> bool:
-    """Return whether a class, function or module is neither roamcheck's nor a library's."""
-    name = module_name(definition)
-    if name == "__main__":  # on an executor, the module of that name is Spark's worker
-        return True
-    if is_standard(definition) or is_roamcheck(definition):
-        return False
-    file = getattr(sys.modules.get(name), "__file__", None)
-    # Without a file, it was defined interactively or dynamically.
-    return file is None or name in sys.stdlib_module_names or is_user_path(file)
+        codes = nested_code(function.__code__)
+        names = {name for code in codes for name in global_names(code, only_reads=True)}
+        yield from ((name, function.__globals__.get(name)) for name in sorted(names))

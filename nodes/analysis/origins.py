@@ -7,7 +7,7 @@ import sys
 import sysconfig
 from collections.abc import Mapping
 from enum import Enum, auto
-from types import CodeType
+from types import CodeType, ModuleType
 from typing import Any
 
 STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
@@ -77,6 +77,34 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
 def module_origin(name: object) -> Origin:
     """Return the origin of a module by its name; it need not be imported."""
     return origin_of(getattr(sys.modules.get(str(name)), "__dict__", {"__name__": name}))
+
+
+def module_name(definition: Any) -> str:
+    return str(definition.__name__ if isinstance(definition, ModuleType) else definition.__module__)
+
+
+def is_standard(definition: Any) -> bool:
+    """Return whether a class, function or module belongs to the standard library."""
+    name = module_name(definition)
+    # A class that was created dynamically claims one of these modules, but is not found in it.
+    if name in ("types", "abc") and isinstance(definition, type):
+        return hasattr(sys.modules[name], definition.__name__)
+    return top_level(name) in sys.stdlib_module_names
+
+
+def is_roamcheck(definition: Any) -> bool:
+    return top_level(module_name(definition)) == "roamcheck"
+
+
+def is_user_code(definition: Any) -> bool:
+    """Return whether a class, function or module is neither roamcheck's nor a library's."""
+    name = module_name(definition)
+    if name == "__main__":  # on an executor, the module of that name is Spark's worker
+        return True
+    if is_standard(definition) or is_roamcheck(definition):
+        return False
+    # What still claims a standard module was created dynamically, as by `make_dataclass`.
+    return name in sys.stdlib_module_names or module_origin(name) is Origin.USER
 
 
 def location(code: CodeType, line: int | None) -> str:

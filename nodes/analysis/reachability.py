@@ -36,7 +36,7 @@ from roamcheck.nodes.guards.watches import (
 )
 
 from .bytecode import global_names, imports, nested_code
-from .origins import Origin, module_origin, origin_of, top_level
+from .origins import Origin, is_roamcheck, is_user_code, module_origin, origin_of, top_level
 
 CachedFunction: type = type(cache(len))
 GLOBAL_RANDOM = vars(random)["_inst"]
@@ -137,7 +137,8 @@ class Scan:
     def visit_data(self, path: str, value: object) -> None:
         """Watch an object that is not code, and queue its class and members."""
         kind = type(value)
-        if kind not in (list, dict, set):
+        # The sets of a restored node belong to a subclass that the checker defines.
+        if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
             # Calls of the `random` module's generator are refused separately, by the profile hook.
             if value is GLOBAL_RANDOM or not has_watchable_state(kind):
                 return
@@ -148,8 +149,7 @@ class Scan:
 
     def visit_class(self, kind: type) -> None:
         """Watch the attributes of a class under test, and queue them, its bases and metaclass."""
-        # Classes built by make_dataclass or new_class claim to belong to `types`.
-        if not module_origin(kind.__module__).is_checked and kind.__module__ != "types":
+        if not module_origin(kind.__module__).is_checked and not is_user_code(kind):
             return
         watch = AttributeWatch(f"{kind.__module__}.{kind.__qualname__}", kind, vars)
         self.watches.append(watch)

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import ast
 import datetime
 import io
+import linecache
+import logging
+from functools import lru_cache
+from itertools import islice
 from types import FrameType, ModuleType
 from typing import Any
 
@@ -13,12 +18,14 @@ from roamcheck.nodes.analysis.reachability import GLOBAL_RANDOM
 CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
 # These read the clock unless they are given this many arguments.
 CONVERSIONS = {"localtime": 1, "gmtime": 1, "ctime": 1, "asctime": 1, "strftime": 2}
-SYSTEM_CALLS = (
-    {"urandom", "getrandom", "times", "fork", "system", "posix_spawn", "pipe"}
-    | {"getpid", "getppid"}
-    | {"open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"}
-    | {"mkdir", "rmdir", "remove", "unlink", "rename", "replace"}
-)
+FILE_CALLS = {
+    *("open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"),
+    *("mkdir", "rmdir", "remove", "unlink", "rename", "replace"),
+}
+SYSTEM_CALLS = {
+    *("urandom", "getrandom", "times", "fork", "system", "posix_spawn", "pipe"),
+    *("getpid", "getppid", "putenv", "unsetenv", *FILE_CALLS),
+}
 FUNCTIONS = {
     "time": {*CLOCKS, *(f"{clock}_ns" for clock in CLOCKS), "sleep", *CONVERSIONS},
     "posix": SYSTEM_CALLS,
@@ -64,6 +71,11 @@ def external_name(function: Any) -> str | None:
     return None
 
 
+def uses_files(name: str) -> bool:
+    """Return whether a result of `external_name` is an operation on files."""
+    return name.startswith("file.") or name.removeprefix("os.") in FILE_CALLS
+
+
 def is_file(stream: object) -> bool:
     """Return whether a stream reads from the operating system, unlike one in memory."""
     if isinstance(stream, io.TextIOWrapper):
@@ -84,6 +96,35 @@ def external_call(frame: FrameType, function: Any) -> str | None:
         return None
     is_unseeded = name == "seed" and is_seeding_from_system(frame)
     return external_name(function) or ("random.Random" if is_unseeded else None)
+
+
+def is_only_printed(frame: FrameType) -> bool:
+    """Return whether the call that `frame` is making is an argument of `print` or of a logger."""
+    code = frame.f_code
+    line, _, column, _ = next(islice(code.co_positions(), frame.f_lasti // 2, None))
+    source = "".join(linecache.getlines(code.co_filename, frame.f_globals))
+    for call in call_statements(source) if line and column is not None else ():
+        span = (call.lineno, call.col_offset), (call.end_lineno, call.end_col_offset)
+        if span[0] < (line, column) < span[1]:
+            scope = frame.f_builtins | frame.f_globals | dict(frame.f_locals)
+            match call.func:
+                case ast.Name(name):
+                    return scope.get(name) is print
+                case ast.Attribute(ast.Name(name)):
+                    owner = scope.get(name)
+                    return owner is logging or isinstance(owner, logging.Logger)
+    return False
+
+
+@lru_cache(8)
+def call_statements(source: str) -> list[ast.Call]:
+    """Return the calls whose result is discarded, unless their arguments assign a variable."""
+    try:
+        statements = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Expr)]
+    except SyntaxError:  # the file has been edited
+        return []
+    calls = [node.value for node in statements if isinstance(node.value, ast.Call)]
+    return [c for c in calls if not any(isinstance(part, ast.NamedExpr) for part in ast.walk(c))]
 
 
 def is_seeding_from_system(frame: FrameType) -> bool:

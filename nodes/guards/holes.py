@@ -100,7 +100,7 @@ def risky_names(code: CodeType) -> set[str]:
 
 
 def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]:
-    """Yield the location of each `functools.cache` function that is used and not declared harmless.
+    """Yield the location of each cached library function that is used and not declared harmless.
 
     `used_names` are the global and attribute names that the nodes' code mentions. A function is
     used if they include its own name, or that of a variable that holds it.
@@ -109,7 +109,11 @@ def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]
     cached: list[Any] = [v for v in shared.scan.visited.values() if type(v) is CachedFunction]
     for value in cached:
         function = inspect.unwrap(value)
-        if not inspect.isfunction(function) or not origin_of(function.__globals__).is_checked:
+        # The results of the user's own cached functions are watched.
+        if (
+            not inspect.isfunction(function)
+            or origin_of(function.__globals__) is not Origin.LIBRARY
+        ):
             continue
         is_used = id(value) in aliases or function.__name__ in used_names
         if is_used and not shared.is_harmless(f"{function.__module__}.{function.__qualname__}"):

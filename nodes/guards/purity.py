@@ -1,7 +1,9 @@
-"""Refuse handlers that depend on more than their node and input.
+"""Refuse handlers, moves and properties that depend on more than their input.
 
-Reactions are memoized, so such a handler could make a verdict wrong. A profile hook catches calls
-to clocks, randomness and I/O; `SharedState` catches changes outside the node.
+Their results are memoized, so such code could make a verdict wrong. One walk, `Scan`, finds what
+the code can reach. `SharedState` catches changes to that, and a profile hook catches calls to
+clocks, randomness and I/O. Class nodes use `Guards` directly; the other three kinds of code go
+through its subclass in `functions.py`.
 """
 
 from __future__ import annotations
@@ -10,35 +12,42 @@ import gc
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import CodeType, FrameType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.references import References
 
-from .external import SUSPECT_NAMES, external_call
-from .holes import find_holes
+from .external import SUSPECT_NAMES, external_call, is_only_printed, uses_files
 from .shared_state import SharedState
 from .watches import Watch
 
+if TYPE_CHECKING:
+    from roamcheck.nodes.values.references import References
+
 T = TypeVar("T")
+# Code that the scan has cleared runs twice on its first calls, and then at an interval.
+REPEATED_CALLS = 500
+REPEAT_INTERVAL = 32
+ALIASES = dict.fromkeys(("os.putenv", "os.unsetenv"), "os.environ")  # as `harmless` names them
 IMPORT_CODE = vars(sys.modules["_frozen_importlib"])["_find_and_load"].__code__
 
 
 class Guards:
     """Detects handlers that use a clock, randomness or I/O, or change state outside their node.
 
-    `kinds` are the node classes of one network, and `roots` are its constructor arguments, messages
-    and property functions. `harmless` names the variables that the user allows to change.
-    `references` receives names for the constants that are found. A *watch* is a shallow copy of one
-    object outside the nodes, against which changes are detected.
+    `kinds` are the classes and functions to guard. `harmless` names the variables that the user
+    allows to change, and the functions that may be called. For class nodes, `references` receives
+    names for the constants that are found, and `roots` are the network's constructor arguments,
+    messages and properties. A *watch* is a shallow copy of one object outside the nodes.
     """
+
+    external_advice = "use self.choose, a timer, or stubs"
 
     def __init__(
         self,
-        kinds: Iterable[type],
+        kinds: Iterable[object],
         harmless: Iterable[str],
-        references: References,
+        references: References | None = None,
         roots: Iterable[object] = (),
     ) -> None:
         self.kinds = [*kinds]
@@ -46,6 +55,15 @@ class Guards:
         self.shared = SharedState(self.kinds, harmless, references, roots)
         self.executed: dict[int, CodeType] = {}  # the code that has run under the hook, by address
         self.is_hooked = False  # whether `run` has installed the profile hook
+        self.runs = 0  # counted by `should_repeat`
+        self.address_use: str | None = None  # where the user's code first called `id`
+
+    def should_repeat(self) -> bool:
+        """Count a call, and return whether it must run twice to show that it is deterministic."""
+        self.runs = runs = self.runs + 1
+        # State that was declared harmless does change, so the declaration is put to the test.
+        is_cleared = self.shared.traits.is_predictable and not self.shared.harmless
+        return not (is_cleared and runs > REPEATED_CALLS and runs % REPEAT_INTERVAL)
 
     def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
         """Return `function()`. Calls `refuse(reason)` if it uses a clock, randomness or I/O."""
@@ -81,18 +99,46 @@ class Guards:
     def make_hook(self, refuse: Callable[[str], object]) -> Callable[[FrameType, str, Any], None]:
         """Return a profile hook that scans code on its first call, and refuses external calls."""
         executed = self.executed
+        cached = self.shared.cached
 
         def hook(frame: FrameType, event: str, function: Any) -> None:
-            # "call" is a call of Python code. For "c_call", `function` is the C function.
+            # "call" is a call of Python code. For "c_call", `function` is the C function, and for
+            # "return" it is the result.
             if event == "call":
                 if id(frame.f_code) not in executed:
                     self.enter(frame)
-            elif event == "c_call" and function.__name__ in SUSPECT_NAMES:
-                name = external_call(frame, function)
-                if name and (reason := describe_call(frame, name)):
-                    refuse(reason)
+            elif event == "c_call":
+                if function.__name__ in SUSPECT_NAMES:
+                    name = external_call(frame, function)
+                    if name and (reason := self.objection(frame, name)):
+                        refuse(reason)
+                elif function is id and self.address_use is None and is_protocol_code(frame):
+                    self.address_use = location(frame.f_code, frame.f_lineno)
+            elif cached and event == "return" and id(frame.f_code) in cached:
+                self.shared.add_result(cached[id(frame.f_code)], function)
 
         return hook
+
+    def objection(self, frame: FrameType, name: str) -> str | None:
+        """Return why `frame` may not call the clock, random or I/O function `name`, or None."""
+        # Blame the first caller outside the standard library, and name the function that it called.
+        while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
+            if is_public(frame):
+                name = f"{frame.f_globals['__name__']}.{frame.f_code.co_name}"
+            frame = frame.f_back
+        if not origin_of(frame.f_globals).is_checked:  # the checker itself has made the call
+            return None
+        declared = "open" if uses_files(name) else ALIASES.get(name, name)
+        if declared in self.shared.harmless or name in self.shared.harmless:
+            return None
+        place = location(frame.f_code, frame.f_lineno)
+        if self.tolerates(name, place) or (not uses_files(name) and is_only_printed(frame)):
+            return None
+        return f"calls {name}() at {place}: {self.external_advice.format(declared)}"
+
+    def tolerates(self, name: str, place: str) -> bool:
+        """Return whether the external function `name` may be called without a declaration."""
+        return False
 
     def enter(self, frame: FrameType) -> None:
         """React to a Python call, seen by the profile hook, of code that is not in `executed`.
@@ -124,7 +170,7 @@ class Guards:
         """
         self.require_unchanged(self.shared.frequent, where)
         if self.shared.is_full_comparison_due():
-            self.require_unchanged(self.shared.scan.watches, where, " or an earlier handler")
+            self.require_unchanged(self.shared.deferred, where, " or an earlier handler")
 
     def verify(self) -> None:
         """Compare all shared state, and raise ModelError if it has changed."""
@@ -139,8 +185,8 @@ class Guards:
         """
         if self.refusal is None and (change := self.shared.first_change(watches)):
             self.refusal = (
-                f"{where}{others} changes state outside the node: {change}; keep it in self, or"
-                " list a cache in harmless"
+                f"{where}{others} changes state outside the node: {' '.join(change)}; keep it in"
+                " self, or list a cache in harmless"
             )
         if self.refusal is not None:
             raise ModelError(self.refusal)
@@ -155,8 +201,25 @@ class Guards:
         An example is a use of `os.environ`. A node class's `stubs` name the functions that are
         replaced during a check. Such a function is exempt only if every class replaces it.
         """
+        from .holes import find_holes  # slow to import
+
+        yield from self.address_warnings()
         stubs = [set(getattr(kind, "stubs", ())) for kind in self.kinds]
-        return find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
+        yield from find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
+
+    def address_warnings(self) -> Iterator[str]:
+        if self.address_use is not None and "id" not in self.shared.harmless:
+            yield (
+                f"id() is used at {self.address_use}; addresses are not part of the state, so only"
+                " one value is checked; if no result depends on it, add harmless=['id']"
+            )
+
+
+def is_protocol_code(frame: FrameType) -> bool:
+    """Return whether a frame runs the user's code, apart from methods that hash, copy or print."""
+    code = frame.f_code
+    is_plumbing = code.co_name in ("__hash__", "__repr__", "__str__", "__deepcopy__")
+    return origin_of(frame.f_globals) is Origin.USER and not is_plumbing
 
 
 def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:
@@ -169,22 +232,6 @@ def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:
             sys.setprofile(hook)
 
     sys.setprofile(wait)
-
-
-def describe_call(frame: FrameType, name: str) -> str | None:
-    """Return the refusal for an external call, or None if the checker itself has made it.
-
-    `name` is the clock, random or I/O function that `frame` is calling. The refusal is an error
-    message.
-    """
-    # Blame the first caller outside the standard library, and name the function that it called.
-    while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
-        name = f"{frame.f_globals['__name__']}.{frame.f_code.co_name}" if is_public(frame) else name
-        frame = frame.f_back
-    if not origin_of(frame.f_globals).is_checked:
-        return None
-    place = location(frame.f_code, frame.f_lineno)
-    return f"calls {name}() at {place}: use self.choose, a timer, or stubs"
 
 
 def is_public(frame: FrameType) -> bool:

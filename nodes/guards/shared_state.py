@@ -8,45 +8,92 @@ that such a change is noticed late, and not at all if it is undone in the meanti
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from types import CellType, CodeType, FunctionType, ModuleType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from roamcheck.nodes.analysis.determinism import Traits
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.analysis.reachability import Scan
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.analysis.reachability import CachedFunction, Scan
 
-from .watches import Watch
+from .watches import AttributeWatch, Change, Watch
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.values.references import References
 
 COST_PER_CALL = 2_000  # in the unit of `Watch.cost`
+MIN_INTERVAL = 8  # calls between two comparisons of the deferred watches
 
 
 class SharedState:
     """The objects that handlers can reach without going through their node.
 
-    `scan` finds them, starting from the node classes (`kinds`) and from the network's arguments,
-    messages and properties (`roots`). It keeps a *watch*, which is a shallow copy, of each.
+    `scan` finds them, starting from classes and functions (`kinds`) and from the network's
+    arguments, messages and properties (`roots`). It keeps a *watch*, a shallow copy, of each.
     `harmless` names the variables that the user allows to change. `references` gives constants
     names, so that states refer to them and do not copy them.
     """
 
     def __init__(
         self,
-        kinds: Iterable[type],
+        kinds: Iterable[object],
         harmless: Iterable[str],
-        references: References,
+        references: References | None,
         roots: Iterable[object],
     ) -> None:
         self.harmless = tuple(harmless)
         self.references = references
         self.scan = Scan(self.is_harmless)
+        self.traits = Traits(self.scan)
+        # What caches hold differs between runs, so it is scanned apart and never gets a name.
+        self.results = Scan(self.is_harmless, follows_code=False)
+        self.cached: dict[int, str] = {}  # the paths of cached functions, by address of their code
+        self.inspected = 0  # how many of the scan's values `find_caches` has seen
         self.registered = 0  # how many of the scan's variables `references` knows
         self.calls = 0  # of handlers, so far
         for kind in kinds:
             self.scan.add("", kind)
-        self.add_roots(roots)
+        if references is not None:
+            self.add_roots(roots)
         self.update()
+
+    def add(self, path: str, value: object) -> None:
+        """Watch one more value, and all that it leads to."""
+        if id(value) not in self.scan.visited:
+            self.scan.add(path, value)
+            self.update()
+
+    def add_named_members(self, kind: type) -> None:
+        """Watch those methods and attributes of a class whose names the scanned code uses."""
+        members = {name: v for base in reversed(kind.__mro__) for name, v in vars(base).items()}
+        while named := [name for name in members if name in self.scan.attributes]:
+            for name in named:
+                self.add(f"{kind.__module__}.{kind.__qualname__}.{name}", members.pop(name))
+
+    def find_caches(self) -> None:
+        """Note the user's `functools.cache` functions, and watch the results that they hold."""
+        values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
+        self.inspected += len(values)
+        for cache in values:
+            function = vars(cache).get("__wrapped__") if type(cache) is CachedFunction else None
+            if type(function) is FunctionType and origin_of(function.__globals__) is Origin.USER:
+                path = f"{function.__module__}.{function.__qualname__}"
+                if not self.is_harmless(path):
+                    self.cached[id(function.__code__)] = path
+                    for result in cached_results(cache):
+                        self.add_result(path, result)
+
+    def add_result(self, path: str, result: object) -> None:
+        """Watch what a cached function has returned, since later calls get the same object."""
+        self.results.add(f"{path}.<result>", result)
+        # There may be many, so they take what is left of the budget without a new schedule.
+        for watch in self.results.watches:
+            self.scan.watches.append(watch)
+            self.assign_turn(watch)
+        self.results.watches.clear()
 
     def add_roots(self, roots: Iterable[object]) -> None:
         """Watch the arguments and messages, and register those that are module-level objects.
@@ -91,11 +138,13 @@ class SharedState:
     def update(self) -> None:
         """Give the newly scanned variables names in `references`, and schedule the watches."""
         for path, value in self.scan.variables[self.registered :]:
-            if not issubclass(type(value), type | ModuleType):
+            if self.references is not None and not issubclass(type(value), type | ModuleType):
                 # What a cache holds differs from one check to the next, so it gets no names.
                 self.references.add_constant(path, value, with_parts=not self.is_harmless(path))
         self.registered = len(self.scan.variables)
+        self.traits.update()
         self.schedule()
+        self.find_caches()
 
     def schedule(self) -> None:
         """Choose the watches to compare after every call, and the interval for all the others."""
@@ -107,39 +156,53 @@ class SharedState:
             is_foreign = not f"{watch.path}.".startswith(own)
             return is_foreign, callable(watch.target), watch.cost()
 
-        self.frequent: list[Watch] = []
-        budget = COST_PER_CALL
-        deferred = 0
+        self.frequent: list[Watch] = []  # compared after every call
+        self.deferred: list[Watch] = []  # at intervals
+        self.inert: list[Watch] = []  # only before a verdict
+        self.budget = COST_PER_CALL
+        self.deferred_cost = 0
         for watch in sorted(self.scan.watches, key=priority):
-            if watch.cost() <= budget and not is_boilerplate(watch):
-                budget -= watch.cost()
-                self.frequent.append(watch)
-            else:
-                deferred += watch.cost()
-        # Spread over this many calls, the deferred watches add about a quarter of the budget.
-        # 8 is the shortest interval. 0 means that every watch is compared after every call.
-        self.interval = 8 + 4 * deferred // COST_PER_CALL if deferred else 0
+            self.assign_turn(watch)
+
+    def assign_turn(self, watch: Watch) -> None:
+        """Decide how often a watch is compared."""
+        traits = self.traits
+        has_no_mutators = issubclass(type(watch.target), tuple | frozenset | CellType)
+        needs_assignment = has_no_mutators or isinstance(watch, AttributeWatch)
+        if needs_assignment and traits.is_predictable and not traits.assigns:
+            self.inert.append(watch)
+        elif watch.cost() <= self.budget and not is_boilerplate(watch):
+            self.budget -= watch.cost()
+            self.frequent.append(watch)
+        else:
+            self.deferred_cost += watch.cost()
+            self.deferred.append(watch)
 
     def is_full_comparison_due(self) -> bool:
         """Count a call, and return whether the watches outside `frequent` have their turn."""
         self.calls += 1
+        # Spread over this many calls, the deferred watches add about a quarter of the budget.
+        interval = MIN_INTERVAL + 4 * self.deferred_cost // COST_PER_CALL
         # Three early comparisons catch the usual mistakes without waiting for a long interval.
-        return bool(self.interval) and (self.calls in (4, 16, 64) or not self.calls % self.interval)
+        return bool(self.deferred) and (self.calls in (4, 16, 64) or not self.calls % interval)
 
-    def first_change(self, watches: Sequence[Watch]) -> str | None:
-        """Describe the first change that is not declared harmless, if any."""
+    def first_change(self, watches: Sequence[Watch]) -> Change | None:
+        """Return the first change that is not declared harmless, if any."""
         for watch in [watch for watch in watches if not watch.is_untouched()]:
             for path, change in watch.changes():
                 # Only this attribute is harmless, so the object's other changes still count.
                 if self.is_harmless(path) and path != watch.path:
                     continue
                 if not self.is_harmless(path) and not self.is_in_harmless_object(watch.target):
-                    return f"{path} {change}"
-                self.scan.watches.remove(watch)  # the whole object is harmless
-                self.schedule()
+                    return path, change
+                self.remove(watch)  # the whole object is harmless
                 break
             watch.record()
         return None
+
+    def remove(self, watch: Watch) -> None:
+        self.scan.watches.remove(watch)
+        self.schedule()
 
     def is_harmless(self, path: str) -> bool:
         """Return whether `harmless` names the variable or its owner, with or without the module."""
@@ -175,6 +238,22 @@ class SharedState:
                 if not self.is_harmless(path):
                     self.scan.add(path, member)
         self.update()
+
+
+def cached_results(cache: Any) -> list[object]:
+    """Return the results that a `functools.cache` holds. A bounded one adds its keys."""
+    parts = [p for p in gc.get_referents(cache) if p is not vars(cache) and not callable(p)]
+    if cache.cache_info().maxsize is None:
+        return [result for part in parts if type(part) is dict for result in part.values()]
+
+    # A bounded cache refers to its results directly, and to a table of the links that hold them.
+    def is_table(part: Any) -> bool:
+        links = part.values() if type(part) is dict else [None]
+        return all(type(link).__name__ == "_lru_list_elem" for link in links)
+
+    tables = [part for part in parts if is_table(part)]
+    table = max(reversed(tables), key=len, default=None)  # a result may be an empty dict
+    return [part for part in parts if part is not table]
 
 
 def is_boilerplate(watch: Watch) -> bool:

@@ -76,7 +76,25 @@ class Watch:
         self.record()
 
     def record(self) -> None:
-        self.recorded = tuple(self.read(self.target))
+        self.recorded = self.contents()
+
+    def contents(self) -> tuple[Any, ...]:
+        return tuple(self.read(self.target))
+
+    def restore(self, contents: tuple[Any, ...]) -> None:
+        """Put earlier `contents` back into a container or a cell. Others stay as they are."""
+        target = self.target
+        kind: type = type(target)
+        base: Any = native_base(kind)
+        if issubclass(base, dict):
+            base.clear(target)
+            for key, value in as_dict(contents).items():
+                base.__setitem__(target, key, value)
+        elif base in (list, deque, set):
+            base.clear(target)
+            (set.update if base is set else base.extend)(target, contents)
+        elif base is CellType and contents[0] is not UNSET:
+            target.cell_contents = contents[0]
 
     def cost(self) -> int:
         """Estimate the time of one comparison, in members compared.
@@ -131,6 +149,22 @@ class AttributeWatch(Watch):
             return False
         return all(map(is_, [*attributes, *attributes.values()], self.recorded))
 
+    def restore(self, contents: tuple[Any, ...]) -> None:
+        wanted = as_dict(contents)
+        current = dict(self.attributes())
+        for name in wanted | current:
+            if wanted.get(name, UNSET) is not current.get(name, UNSET):
+                self.assign(name, wanted.get(name, UNSET))
+
+    def assign(self, name: str, value: object) -> None:
+        """Set or, for UNSET, delete an attribute, without running the user's `__setattr__`."""
+        kind: type = type(self.target)
+        base: Any = native_base(kind)
+        if value is UNSET:
+            base.__delattr__(self.target, name)
+        else:
+            base.__setattr__(self.target, name, value)
+
     def is_relevant(self, name: str, old: object, new: object) -> bool:
         """Return whether a change counts. Filling a `cached_property` does not."""
         is_cached = isinstance(getattr(type(self.target), name, None), cached_property)
@@ -173,6 +207,12 @@ class GlobalsWatch(AttributeWatch):
     def is_untouched(self) -> bool:
         current = map(self.target.get, self.names, itertools.repeat(UNSET))
         return all(map(is_, current, self.recorded[len(self.names) :]))
+
+    def assign(self, name: str, value: object) -> None:
+        if value is UNSET:
+            del self.target[name]
+        else:
+            self.target[name] = value
 
     def is_relevant(self, name: str, old: object, new: object) -> bool:
         """Return whether a global's change from `old` to `new` counts. A lazy import does not."""

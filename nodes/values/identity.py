@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import gc
 import re
-import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -35,7 +34,8 @@ from types import (
 )
 from typing import Any, TypeVar
 
-from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.analysis.origins import is_standard as is_standard
+from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.errors import ModelError
 
 T = TypeVar("T")
@@ -212,15 +212,6 @@ def attributes(value: Any) -> dict[str, Any]:
     return stored
 
 
-def is_standard(definition: Any) -> bool:
-    """Return whether a class, function or module belongs to the standard library."""
-    name = definition.__name__ if isinstance(definition, ModuleType) else definition.__module__
-    # A class that was created dynamically claims one of these modules, but is not found in it.
-    if name in ("types", "abc") and isinstance(definition, type):
-        return hasattr(sys.modules[name], definition.__name__)
-    return str(name).partition(".")[0] in sys.stdlib_module_names
-
-
 @cache
 def _layout(kind: type) -> tuple[list[str], list[str]]:
     """Return a class's `__slots__` members, and the attributes that are not part of its state."""
@@ -365,7 +356,7 @@ def _hidden_readers(kind: Any) -> Iterator[Reader]:
     elif kind.__name__ == "ndarray" and kind.__module__ == "numpy":
         yield lambda array: not array.flags.writeable
     # Only the user's subclasses are searched, since a library may keep caches in its own.
-    if not _is_user_class(kind) or kind.__eq__ is object.__eq__:
+    if not is_user_code(kind) or kind.__eq__ is object.__eq__:
         return
     if issubclass(kind, dict):
         if any(_overrides(kind, name) for name in ("__iter__", "values")):
@@ -381,11 +372,6 @@ def _hidden_readers(kind: Any) -> Iterator[Reader]:
             yield lambda value: _standard_base(kind).__reduce__(value)[1:3]
         if _has_added_attributes(kind):
             yield _added_attributes
-
-
-def _is_user_class(kind: type) -> bool:
-    is_dynamic = kind.__module__ in ("types", "abc") and not is_standard(kind)
-    return is_dynamic or module_origin(kind.__module__) is Origin.USER
 
 
 def _standard_base(kind: Any) -> Any:
@@ -407,7 +393,7 @@ def _overrides(kind: Any, method: str) -> bool:
 
 def _has_added_attributes(kind: Any) -> bool:
     """Return whether a class of the user gives a library value room for attributes."""
-    if not _is_user_class(kind) or not _is_library_value(kind):
+    if not is_user_code(kind) or not _is_library_value(kind):
         return False
     return not is_dataclass(kind) and bool(kind.__dictoffset__ or _layout(kind)[0])
 

@@ -23,8 +23,14 @@ from importlib import import_module
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.analysis.definitions import is_roamcheck, is_user_code, module_name, reachable
-from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.analysis.definitions import reachable
+from roamcheck.nodes.analysis.origins import (
+    Origin,
+    is_roamcheck,
+    is_user_code,
+    module_name,
+    module_origin,
+)
 
 from .class_layout import ClassLayout, class_layout, is_native
 from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, UnsupportedState, digest

@@ -311,9 +311,12 @@ def lit(p: Lamp) -> bool:
         (with_receive(lambda self, _, m: (self, [("b", {})])), "{} is a dict, which is mutable"),
         (
             with_receive(lambda self, _, m: SEEN.append(1) or replace(self, n=len(SEEN))),
-            "state (SEEN)",
+            "SEEN [] → [1]",
         ),
-        (with_receive(lambda self, _, m: replace(self, n=next(TICKS))), "is not deterministic"),
+        (
+            with_receive(lambda self, _, m: replace(self, n=next(TICKS))),
+            "TICKS is replaced or modified",
+        ),
         (Network({}), "the network has no nodes"),
         (Network({"a": 3}), "int is not a node"),
         (Network({1: Reader()}), "node names must be strings"),

@@ -12,29 +12,6 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.values.references import References
 from support.class_nodes import Program
 
-# The module's text, and the handler's.
-ORDINARY = [
-    ("LOG = logging.getLogger('x')", "LOG.error('%s', m, stack_info=True)"),
-    ("", "warnings.warn('old')"),
-    ("from sys import stderr", "print(m, file=stderr)"),
-    ("import rich", "rich.print({m: 1})"),
-    ("from rich.console import Console; OUT = Console()", "OUT.log(m)"),
-    ("import numpy; X = numpy.arange(3)", "assert numpy.median(X) == 1"),
-    ("import pytest", "with pytest.raises(KeyError): {}[m]"),
-    ("", "import colorsys"),
-    ("", "import helper; assert vars(self).setdefault('x', helper.MARK) is helper.MARK"),
-    ("helper = None", "global helper; import helper"),
-    ("import helper", "__import__('plugin'); assert helper.PLUGINS"),
-    ("", "try: import not_installed\nexcept ImportError: pass"),
-    ("X = re.compile('a'); P = pathlib.PurePath('a/b')", "X.match(str(P)); re.match(m, m)"),
-    ("Mode = enum.Flag('Mode', 'R W X')", "self.x = ~Mode.R | Mode.W"),
-    ("class C: pass", "copy.deepcopy([C(), random.Random(1)])"),
-    ("class C:\n    @functools.cached_property\n    def k(self): return 1\nX = C()", "X.k"),
-    ("@functools.singledispatch\ndef f(m): pass", "f(m)"),
-    ("X = []", "X.append(m); X.pop()"),
-    ("", "time.strftime('%Y', time.gmtime(0)); io.BytesIO().read()"),
-    ("", "datetime.datetime.strptime('2000', '%Y')"),
-]
 received = []  # has the name of an attribute, but only a property uses it
 
 
@@ -45,17 +22,6 @@ class Collector(Node):
     def receive(self, sender, message):
         assert message not in self.received  # rewritten by pytest
         self.received.append(message)
-
-
-@pytest.mark.integration
-@pytest.mark.filterwarnings("ignore:old")
-@pytest.mark.parametrize(("module", "receive"), ORDINARY)
-def test_ordinary_code_is_accepted_silently(module, receive, tmp_path):
-    (tmp_path / "helper.py").write_text("import time\nMARK, PLUGINS, T = object(), [], time.time()")
-    (tmp_path / "plugin.py").write_text("import helper\nhelper.PLUGINS.append(1)")
-    result = Program("", receive, module=module).check(tmp_path)
-    assert result.ok, result
-    assert not result.warnings
 
 
 @pytest.mark.parametrize("name", ["helper.CACHE", "case.ALIAS", "ALIAS", "helper"])

@@ -1,20 +1,14 @@
 """Handlers that mutate state, never finish yielding or are never called are refused by name."""
 
-import logging
-from dataclasses import dataclass, field, make_dataclass, replace
-from functools import cache, cached_property
+from dataclasses import dataclass, field, make_dataclass
+from functools import cached_property
 from itertools import repeat
-from types import SimpleNamespace
 
 import pytest
 
 import roamcheck
 from roamcheck import Network, Tell
 from roamcheck.nodes.errors import ModelError
-
-SEEN, TABLE, STATS = set(), {"rows": [[]]}, SimpleNamespace(calls=0)
-LOG = logging.getLogger(__name__)
-total = 0
 
 
 @dataclass(frozen=True)
@@ -29,29 +23,6 @@ def check(fields=(), **members):
     return roamcheck.check(Network({"a": kind()}, moves=[Tell("a", Message())]))
 
 
-def count_globally(self, sender, message):
-    global total
-    total += 1
-
-
-def count_in_class(self, sender, message):
-    type(self).calls = 1
-
-
-def count_in_object(self, sender, message):
-    STATS.calls += 1
-
-
-def counting_closure():
-    calls = 0
-
-    def receive(self, sender, message):
-        nonlocal calls
-        calls += 1
-
-    return receive
-
-
 @pytest.mark.parametrize(
     ("receive", "what"),
     [
@@ -59,19 +30,11 @@ def counting_closure():
         (lambda self, _, m: object.__setattr__(self, "n", True), "its node"),
         (lambda self, _, m: vars(self).update(extra=1), "its node"),
         (lambda self, _, m: object.__setattr__(m, "hops", 1), "its input"),
-        (lambda self, _, m: SEEN.add(m), "SEEN"),
-        (lambda self, _, m: TABLE["rows"][0].append(m), "TABLE"),
-        (lambda self, _, m: self.shared.append(m), "Node.shared"),
-        (lambda self, _, m, seen=[]: seen.append(m), "default argument"),
-        (lambda self, _, m: count_globally(self, _, m), "total"),
-        (count_in_class, "attribute of Node"),
-        (count_in_object, "STATS"),
-        (counting_closure(), "calls"),
     ],
 )
 def test_handler_that_mutates_state_raises_model_error(receive, what):
     with pytest.raises(ModelError, match=rf"a\.receive\(.* mutates .*{what}"):
-        check(receive=receive, shared=[])
+        check(receive=receive)
 
 
 def test_non_dataclass_node_that_mutates_itself_raises_model_error():
@@ -84,16 +47,6 @@ def test_non_dataclass_node_that_mutates_itself_raises_model_error():
 
     with pytest.raises(ModelError, match="mutates its node"):
         roamcheck.check(Network({"a": Sink()}, moves=[Tell("a", "x")]))
-
-
-def test_handler_may_read_shared_data_use_caches_and_log():
-    config, double = {"step": 1}, cache(lambda n: 2 * n)
-
-    def receive(self, sender, message):
-        LOG.debug("received")
-        return replace(self, n=double(config["step"]) + self.size)
-
-    assert check(receive=receive, size=cached_property(lambda self: 1)).stats.states == 2
 
 
 @pytest.mark.parametrize(

@@ -15,10 +15,6 @@ known_hole = pytest.mark.xfail(
 LOCAL_SET = Program("", "assert next(iter({k for k in (1, 2)})) == 1")
 RERUN_SET = Program("self.x = {1, 2}; self.g = (k for k in 'ab')", "assert [*self.x][0] == 1")
 HIDDEN = {
-    "functools.cache": Program(
-        "", "seen().add(m)", module="@functools.cache\ndef seen(): return set()"
-    ),
-    "os.environ": Program("", "os.environ['CLASS_NODE_TEST'] = m"),
     "time.time": Program("", "assert functools.partial(time.time)() > 0"),
 }
 HELPERS = """\
@@ -119,13 +115,6 @@ def test_sets_whose_order_is_covered_get_no_warning(receive, tmp_path):
     result = Program("self.x = {1, 2}", receive, module=HELPERS).check(tmp_path)
     assert result.ok
     assert not result.warnings
-
-
-@pytest.mark.parametrize(("harmless", "warnings"), [([], 1), (["case.twice"], 0)])
-def test_pure_cache_is_accepted_and_may_be_declared_harmless(harmless, warnings, tmp_path):
-    module = "@functools.cache\ndef twice(m): return 2 * m"
-    result = Program("", "self.x = twice(m)", "", module, options=f"{harmless=}").check(tmp_path)
-    assert (result.ok, len(result.warnings)) == (True, warnings)
 
 
 def test_warning_does_not_need_the_source():

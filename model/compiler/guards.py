@@ -1,0 +1,65 @@
+"""Set up the guards for a network's frozen nodes, function moves and properties."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+
+from roamcheck.model.network import Move, Network
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.values.snapshot import is_snapshot, node_class
+
+
+class NetworkGuards:
+    """The guards of one network, apart from those of its class nodes, which `ClassNodes` holds."""
+
+    def __init__(self, network: Network) -> None:
+        self.network = network
+        self.notes: dict[str, None] = {}  # the warnings of earlier searches and other processes
+
+    @cached_property
+    def steps(self) -> FunctionGuards:
+        """For the handlers of frozen nodes, and for function moves."""
+        nodes = (node for nodes in self.network.initial_nodes() for node in nodes.values())
+        frozen = [type(n) for n in nodes if not isinstance(n, Blueprint) and not is_snapshot(n)]
+        return FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
+
+    @cached_property
+    def properties(self) -> FunctionGuards:
+        """For the properties and the state constraint."""
+        network = self.network
+        guards = FunctionGuards(property_functions(network), network.harmless, may_remember=True)
+        # A property may call the methods of its arguments, which no global leads to.
+        for nodes in network.initial_nodes():
+            for node in nodes.values():
+                kind = node.kind if isinstance(node, Blueprint) else node_class(node)
+                guards.shared.add_named_members(kind)
+        return guards
+
+    def in_use(self) -> list[FunctionGuards]:
+        return [vars(self)[name] for name in ("steps", "properties") if name in vars(self)]
+
+    def verify(self) -> None:
+        """Run the checks that must precede a verdict. Raises ModelError."""
+        for guards in self.in_use():
+            guards.verify()
+
+    def warnings(self) -> list[str]:
+        found = (text for guards in self.in_use() for text in guards.trial_warnings())
+        return [*self.notes | dict.fromkeys(found)]
+
+    def renewed(self) -> NetworkGuards:
+        """Return guards that accept the shared state as it is now, and keep the warnings."""
+        guards = NetworkGuards(self.network)
+        guards.notes = dict.fromkeys(self.warnings())
+        return guards
+
+
+def function_moves(network: Network) -> Iterator[object]:
+    return (move for move in network.all_moves() if not isinstance(move, Move))
+
+
+def property_functions(network: Network) -> Iterator[object]:
+    yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
+    yield from (network.within, *(function for pair in network.leads_to for function in pair))

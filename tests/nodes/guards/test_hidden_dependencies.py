@@ -1,0 +1,294 @@
+"""Each hazard and each harmless idiom, in a frozen node, a class node, a move and a property."""
+
+import os
+from textwrap import indent
+
+import pytest
+
+from roamcheck import ModelError, check
+from roamcheck.nodes.guards.purity import REPEATED_CALLS
+from support.class_nodes import IMPORTS
+
+# Each model calls `subject(self, n)` for n = 0, 1, ... and requires a true result.
+FROZEN = """
+@dataclass(frozen=True)
+class Subject:
+    n: int = 0
+    ok: bool = True
+    shared = []
+    def receive(self, sender, message):
+        ok = bool({handler})
+        return Subject(self.n + 1, ok), [('node', 0)] * (self.n < LAST)
+"""
+CLASS = """
+class Subject(Node):
+    shared = []
+    def __init__(self):
+        self.n = 0
+        self.ok = True
+    def receive(self, sender, message):
+        self.ok = bool({handler})
+        if self.n < LAST:
+            self.send('node', 0)
+        self.n += 1
+"""
+NETWORK = """
+def move(ground):
+    return Change(ground=min(ground + 1, LAST)) if {move} else 'it is false'
+def is_ok(node):
+    return node.ok and bool({property})
+def is_inside(node):
+    return bool({within})
+def network():
+    return Network(
+        dict(node=Subject()), always=[is_ok], within=is_inside, {moves},
+        harmless={harmless!r},
+    )
+"""
+STEPS = ["frozen", "class", "move"]
+PROPERTIES = ["property", "property of a class node", "within"]
+KINDS = STEPS + PROPERTIES
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    """Return a function that checks a model in which one kind of code runs `body`."""
+    monkeypatch.setenv("GUARD_TEST", "")
+    (tmp_path / "helper.py").write_text(
+        "import time\nLOG, MARK, PLUGINS, T = [], object(), [], time.time()\n"
+        "def record(): LOG or LOG.append(1)"
+    )
+    (tmp_path / "plugin.py").write_text("import helper\nhelper.PLUGINS.append(1)")
+
+    def run(kind, module, body, harmless=(), last=2):
+        role = {"frozen": "handler", "class": "handler"}.get(kind, kind.split()[0])
+        calls = dict.fromkeys(["handler", "move", "property", "within"], "True")
+        calls[role] = "subject(self, self.n)" if role == "handler" else "subject(node, node.n)"
+        template = (CLASS if "class" in kind else FROZEN) + NETWORK
+        if kind == "move":
+            calls["move"] = "subject(Subject(), ground)"
+        moves = "may=[move], ground=0" if kind == "move" else "moves=[Tell('node', 0)]"
+        source = (
+            f"{IMPORTS}from roamcheck import Change\nLAST = {last}\n{module}\n"
+            f"def subject(self, n):\n{indent(body, '    ')}\n    return True\n"
+            + template.format(**calls, moves=moves, harmless=[*harmless])
+        )
+        (tmp_path / "case.py").write_text(source)
+        return check(f"{tmp_path / 'case.py'}:network")
+
+    return run
+
+
+def cases(rows, kinds):
+    """Return every row with every kind. The fast tier takes one kind of each row, in turn."""
+    return [
+        pytest.param(
+            kind,
+            *row,
+            id=f"{kind}: {'; '.join(row[:2])}",
+            marks=() if kind == kinds[index % len(kinds)] else pytest.mark.integration,
+        )
+        for index, row in enumerate(rows)
+        for kind in kinds
+    ]
+
+
+# The module's text, the code, and the reported change.
+SHARED = [
+    ("SEEN = set()", "SEEN.add('a')", "case.SEEN"),
+    ("X = 0", "global X; X += 1", "case.X"),
+    ("X = 0", "global X; X = 1 - X", "case.X"),
+    ("X = 1", "global X; X = True", "case.X"),
+    ("", "global X; X = 1", "case.X"),
+    ("", "globals()['X'] = 1", "case.X"),
+    ("X = {'k': ([],)}", "X['k'][0].append(1)", "case.X['k'][0]"),
+    ("X = OrderedDict(p=1, q=1)", "X.move_to_end('p')", "case.X"),
+    ("import collections; X = collections.UserDict()", "X[0] = 1", "case.X.data"),
+    ("import collections; X = collections.ChainMap()", "X[0] = 1", "case.X.maps[0]"),
+    ("import types; X = types.SimpleNamespace(k=0)", "X.k += 1", "case.X.k"),
+    ("", "self.shared.append(1)", "case.Subject.shared"),
+    ("", "Subject.last = 1", "case.Subject.last"),
+    ("def f(log=[]): log.append(1)", "f()", "case.f.log"),
+    ("def f(): f.called = True", "f()", "case.f.called"),
+    ("f = (lambda log: lambda: log.append(1))([])", "f()", "<lambda>.log"),
+    ("def g(k=0):\n    def f():\n        nonlocal k; k += 1\n    return f\nf = g()", "f()", "f.k"),
+    ("add = [].append", "add(1)", "case.add"),
+    ("IDS = itertools.count()", "next(IDS)", "case.IDS"),
+    ("IDS = iter(range(99))", "next(IDS)", "case.IDS"),
+    ("IDS = (0 for _ in range(99)); next(IDS)", "next(IDS)", "case.IDS"),
+    ("X = random.Random(1)", "X.random()", "case.X"),
+    ("X = bytearray(1)", "X[0] = 1", "case.X"),
+    ("X = array.array('i', [0])", "X[0] = 1", "case.X"),
+    ("X = queue.Queue()", "X.put(1)", "case.X"),
+    ("X = queue.SimpleQueue()", "X.put(1)", "case.X"),
+    ("X = threading.Lock()", "X.acquire(False)", "case.X"),
+    ("X = threading.Event()", "X.set()", "case.X._flag"),
+    ("X = hashlib.md5()", "X.update(b'.')", "case.X"),
+    ("X = threading.local()", "X.k = 1", "case.X.k"),
+    ("X = contextvars.ContextVar('x')", "X.set(1)", "case.X"),
+    ("class C: __slots__ = ('k',)\nX = C()", "X.k = 1", "case.X.k"),
+    ("X = [[] for _ in range(500)]", "X[-1].append(1)", "case.X[499]"),
+    ("@functools.cache\ndef f(): return set()", "f().add(0)", "case.f.<result>"),
+    ("@functools.cache\ndef f(): return {}\nf()", "f()[0] = 1", "case.f.<result>"),
+    ("@functools.lru_cache\ndef f(): return {}\nf()", "f()[0] = 1", "case.f.<result>"),
+    ("import helper", "helper.LOG.append(1)", "helper.LOG"),
+    ("import helper", "helper.fresh = 1", "helper.fresh"),
+    ("import helper", "getattr(helper, 'log'.upper()).append(1)", "helper.LOG"),
+    ("", "from helper import LOG; LOG.append(1)", "helper.LOG"),
+    ("", "__import__('helper').record()", "helper.LOG"),
+    ("", "__import__('helper').LOG.append(1)", "helper.LOG"),
+    ("X = []", "sys.modules[__name__].X.append(1)", "case.X"),
+    ("X = []", "X or X.append(1); __import__('helper')", "case.X"),
+]
+# Properties that hold on each first sight of a state, in the order of the search.
+REMEMBERING = [
+    ("X = set()", "if n in X: return False\nX.add(n)"),
+    ("X = {}", "X[0] = max(n, X.get(0, 0))\nif X[0] != n: return False"),
+    ("X = 0", "global X\nif n > X + 1: return False\nX = max(X, n)"),
+    ("class C: top = 0", "if n > C.top + 1: return False\nC.top = max(C.top, n)"),
+    ("X = contextvars.ContextVar('x', default=0)", "if n < X.get(): return False\nX.set(n)"),
+    ("@functools.cache\ndef f(): return [0]", "if n < f()[-1]: return False\nf().append(n)"),
+]
+# The module's text, the code, and the reported function.
+EXTERNAL = [
+    ("", "assert random.random() > 1e-9", "random.random"),
+    ("", "random.choice('ab')", "random.choice"),
+    ("", "random.Random()", "random.Random"),
+    ("", "uuid.uuid4()", "uuid.uuid4"),
+    ("", "os.urandom(1)", "os.urandom"),
+    ("", "os.getpid()", "os.getpid"),
+    ("", "os.getppid()", "os.getppid"),
+    ("", "os.environ['GUARD_TEST'] = 'x'", "os.putenv"),
+    ("", "if time.monotonic() < 0: return False", "time.monotonic"),
+    ("", "try: time.monotonic()\nexcept BaseException: pass", "time.monotonic"),
+    ("", "logging.getLogger('x').error('.'); time.time()", "time.time"),
+    ("", "print(now := time.time())", "time.time"),
+    ("", "[].append(time.time())", "time.time"),
+    ("", "time.strftime('%Y')", "time.strftime"),
+    ("", "datetime.datetime.now()", "datetime.now"),
+    ("", "datetime.date.today()", "date.today"),
+    ("", "import time as clock; clock.time_ns()", "time.time_ns"),
+    ("@dataclass\nclass C: t: float = field(default_factory=time.time)", "C()", "time.time"),
+    ("", "socket.socketpair()", "socket.socketpair"),
+]
+FILES = [("", "pathlib.Path(__file__).read_text()"), ("", "os.path.getsize(__file__)")]
+ORDINARY = [
+    ("LOG = logging.getLogger('x')", "LOG.error('%s', n, stack_info=True)"),
+    ("LOG = logging.getLogger('x')", "LOG.debug('%s in %s', time.time(), os.getpid())"),
+    ("", "print(f'{datetime.datetime.now()}: {n}')"),
+    ("", "warnings.warn('old')"),
+    ("from sys import stderr", "print(n, file=stderr)"),
+    ("import rich", "rich.print({n: 1})"),
+    ("from rich.console import Console; OUT = Console()", "OUT.log(n)"),
+    ("import numpy; X = numpy.arange(3)", "assert numpy.median(X) == 1"),
+    ("import pytest", "with pytest.raises(KeyError): {}[n]"),
+    ("", "import colorsys"),
+    ("", "import helper; assert helper.MARK"),
+    ("helper = None", "global helper; import helper"),
+    ("import helper", "__import__('plugin'); assert helper.PLUGINS"),
+    ("", "try: import not_installed\nexcept ImportError: pass"),
+    ("X = re.compile('a'); P = pathlib.PurePath('a/b')", "X.match(str(P)); re.match('b', 'b')"),
+    ("Mode = enum.Flag('Mode', 'R W X')", "~Mode.R | Mode.W"),
+    ("class C: pass", "copy.deepcopy([C(), random.Random(1)])"),
+    ("class C:\n    @functools.cached_property\n    def k(self): return 1\nX = C()", "X.k"),
+    ("@functools.singledispatch\ndef f(n): pass", "f(n)"),
+    ("@functools.cache\ndef f(n): return 2 * n", "f(n)"),
+    ("@functools.lru_cache(1)\ndef f(n): return [n]\nf(9)", "f(n)"),
+    ("X = {'step': [1]}", "X['step'][0]"),
+    ("X = []", "X.append(n); X.pop()"),
+    ("X = threading.Lock()", "with X: pass"),
+    ("", "random.Random(n).random()"),
+    ("", "time.strftime('%Y', time.gmtime(0)); io.BytesIO().read()"),
+    ("", "datetime.datetime.strptime('2000', '%Y')"),
+]
+# The module's text, the code, and the entry of `harmless`.
+DECLARED = [
+    ("CALLS = Counter()", "CALLS[n] += 1", "CALLS"),
+    ("calls = 0", "global calls; calls += 1", "case.calls"),
+    ("@functools.cache\ndef f(): return []", "f().append(n)", "f"),
+    ("", "started = time.monotonic()", "time.monotonic"),
+    ("", "pathlib.Path(__file__).read_text()", "open"),
+    ("", "os.environ['GUARD_TEST'] = 'x'", "os.environ"),
+    ("", "id(self)", "id"),
+]
+
+
+@pytest.mark.parametrize(("kind", "module", "body", "path"), cases(SHARED, KINDS))
+def test_change_to_shared_state_is_reported(run, kind, module, body, path):
+    if kind in STEPS:
+        with pytest.raises(ModelError, match="changes state outside the node") as raised:
+            run(kind, module, body)
+        assert path in str(raised.value)
+    elif "class" in kind and "Subject" in path:  # the handlers can see it too
+        with pytest.raises(ModelError, match=path):
+            run(kind, module, body)
+    else:
+        result = run(kind, module, body)
+        assert result.ok
+        assert any(path in warning for warning in result.warnings)
+
+
+@pytest.mark.parametrize(("kind", "module", "body"), cases(REMEMBERING, PROPERTIES))
+def test_property_that_depends_on_earlier_calls_is_refused(run, kind, module, body):
+    with pytest.raises(ModelError, match=r"is_\w+ depends on earlier calls \(case.*monitor"):
+        run(kind, module, body)
+
+
+@pytest.mark.parametrize("kind", PROPERTIES)
+def test_property_may_memoize_in_a_dict(run, kind):
+    assert run(kind, "X = {}", "if n not in X: X[n] = n < 9\nif not X[n]: return False").ok
+
+
+@pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
+def test_clock_randomness_and_process_are_refused(run, kind, module, body, name):
+    with pytest.raises(ModelError, match=rf"calls {name}\(\) at "):
+        run(kind, module, body)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("hazard", ["time.time()", "import os; os.getpid()"])
+def test_hazard_is_found_after_many_calls(run, kind, hazard):
+    last = REPEATED_CALLS + 5
+    with pytest.raises(ModelError, match=r"calls \w+\.\w+\(\) at case\.py"):
+        run(kind, "", f"if n == {last}: {hazard}", last=last)
+
+
+@pytest.mark.parametrize(("kind", "module", "body"), cases(FILES, KINDS))
+def test_use_of_files_is_reported(run, kind, module, body):
+    if kind == "class":
+        with pytest.raises(ModelError, match=r"calls (open|os\.stat)\(\) at case\.py"):
+            run(kind, module, body)
+    else:
+        (warning,) = run(kind, module, body).warnings
+        assert "files are used at case.py" in warning
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_state_in_a_file_is_refused(run, kind):
+    module = "FLAG = pathlib.Path(__file__).with_name('flag')"
+    with pytest.raises(ModelError, match=r"files are used|calls os\."):
+        run(kind, module, "if n == 2: FLAG.touch()\nelif n < 2 and FLAG.exists(): return False")
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_use_of_an_address_gets_a_warning(run, kind):
+    (warning,) = run(kind, "", "if id(self) % 2: return False").warnings
+    assert "id() is used at case.py" in warning
+
+
+@pytest.mark.filterwarnings("ignore:old")
+@pytest.mark.integration
+@pytest.mark.parametrize(("kind", "module", "body"), cases(ORDINARY, KINDS))
+def test_ordinary_code_is_accepted_silently(run, kind, module, body):
+    result = run(kind, module, body)
+    assert result.ok, result
+    assert not result.warnings
+
+
+@pytest.mark.parametrize(("kind", "module", "body", "name"), cases(DECLARED, KINDS))
+def test_declared_code_is_accepted_silently(run, kind, module, body, name):
+    result = run(kind, module, body, harmless=[name])
+    assert result.ok, result
+    assert not result.warnings
+    assert os.environ["GUARD_TEST"] == "x" * ("environ" in body)

@@ -1,6 +1,7 @@
 # make demo               set up .venv and check one scenario
 # make check              lint, types and the fast tests
-# make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands
+# make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands; then check-newest
+# make check-newest       the tests of nodes and guards on the newest supported Python, which is installed if it is missing
 # make check-all          both, and the long sweeps
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
 # make docs               build the documentation in build/site; a broken link is an error
@@ -20,7 +21,7 @@ PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
 COMPILE := $(BIN)/python -m compileall -q build # as pip does with packages that are not linked: the first start is as fast as the next
 
-.PHONY: demo check check-integration check-all bench docs install clean lint types FORCE
+.PHONY: demo check check-integration check-newest check-all bench docs install clean lint types FORCE
 
 demo: $(VENV)/installed-for-use
 	@echo '$$ roamcheck check child-above-parent'
@@ -39,9 +40,26 @@ check: lint types
 # Property-based tests run again here, with four times the examples.
 check-integration: $(VENV)/installed-for-work
 	$(PYTEST) -m '(integration or hypothesis) and not slow' --hypothesis-profile full
+	@$(MAKE) --no-print-directory check-newest
+
+# Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.
+NEWEST_PYTHON := 3.15
+NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
+NEWEST_TESTS := tests/nodes tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
+NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
+	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
+
+check-newest:
+	@mkdir -p $(VENV)
+	@if { bash .ci/install-python $(NEWEST_PYTHON) '$(NEWEST)' && \
+		'$(NEWEST)/bin/python' -m pip --disable-pip-version-check --quiet install --config-settings editable_mode=strict --editable . \
+		$$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1; \
+	then '$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_TESTS); \
+	else echo "The tests on Python $(NEWEST_PYTHON) are skipped: $$(tail -n 1 '$(NEWEST).log'); see $(VENV)/python$(NEWEST_PYTHON).log"; fi
 
 check-all: lint types
 	$(PYTEST) -m '' --hypothesis-profile random
+	@$(MAKE) --no-print-directory check-newest
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check

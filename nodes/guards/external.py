@@ -7,7 +7,9 @@ import datetime
 import io
 import linecache
 import logging
+import sys
 from functools import lru_cache
+from inspect import getattr_static
 from itertools import islice
 from types import FrameType, ModuleType
 from typing import Any
@@ -107,13 +109,25 @@ def is_only_printed(frame: FrameType) -> bool:
         span = (call.lineno, call.col_offset), (call.end_lineno, call.end_col_offset)
         if span[0] < (line, column) < span[1]:
             scope = frame.f_builtins | frame.f_globals | dict(frame.f_locals)
-            match call.func:
-                case ast.Name(name):
-                    return scope.get(name) is print
-                case ast.Attribute(ast.Name(name)):
-                    owner = scope.get(name)
-                    return owner is logging or isinstance(owner, logging.Logger)
+            return is_printer(call.func, scope)
     return False
+
+
+def is_printer(function: ast.expr, scope: dict[str, Any]) -> bool:
+    if not isinstance(function, ast.Attribute):
+        return lookup(function, scope) is print
+    if isinstance(function.value, ast.Call):
+        return lookup(function.value.func, scope) is logging.getLogger
+    owner = lookup(function.value, scope)
+    is_logger = issubclass(type(owner), logging.Logger | logging.LoggerAdapter)
+    return is_logger or any(owner is known for known in (logging, sys.stdout, sys.stderr))
+
+
+def lookup(node: ast.expr, scope: dict[str, Any]) -> object:
+    """Return the value of a dotted name without running any code, or None."""
+    if isinstance(node, ast.Attribute):
+        return getattr_static(lookup(node.value, scope), node.attr, None)
+    return scope.get(node.id) if isinstance(node, ast.Name) else None
 
 
 @lru_cache(8)

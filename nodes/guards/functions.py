@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from io import StringIO
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
@@ -45,7 +46,7 @@ class FunctionGuards(Guards):
     """Guards the calls of the classes and functions in `roots`.
 
     With `may_remember`, which is for properties, a change to any shared state gets a trial.
-    Otherwise that goes only for the state of libraries, and for changes made between the calls.
+    Otherwise that goes only for libraries, text buffers, and changes made between the calls.
     """
 
     external_advice = "use a timer or alternatives; if no result depends on it, add harmless=[{!r}]"
@@ -124,9 +125,13 @@ class FunctionGuards(Guards):
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
         touched = [watch for watch in watches if not watch.is_untouched()]
         if touched or self.refusal:
-            self.put_on_trial([w for w in touched if self.may_remember or self.is_foreign(w)])
+            self.put_on_trial(filter(self.gets_trial, touched))
             rest = [watch for watch in touched if watch in self.shared.scan.watches]
             super().require_unchanged(rest, where, others)
+
+    def gets_trial(self, watch: Watch) -> bool:
+        is_output = type(watch.target) is StringIO  # as in `print(..., file=buffer)`
+        return self.may_remember or is_output or self.is_foreign(watch)
 
     def is_foreign(self, watch: Watch) -> bool:
         """Return whether a watch covers the state of a library that the model merely uses."""

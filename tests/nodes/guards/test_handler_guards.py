@@ -1,8 +1,10 @@
 """Handlers that mutate state, never finish yielding or are never called are refused by name."""
 
+import time
 from dataclasses import dataclass, field, make_dataclass
 from functools import cached_property
 from itertools import repeat
+from threading import Event
 
 import pytest
 
@@ -35,6 +37,31 @@ def check(fields=(), **members):
 def test_handler_that_mutates_state_raises_model_error(receive, what):
     with pytest.raises(ModelError, match=rf"a\.receive\(.* mutates .*{what}"):
         check(receive=receive)
+
+
+def test_handler_that_changes_a_standard_object_in_a_field_is_refused():
+    event = Event()
+    fields = [("event", Event)]
+    kind = make_dataclass("Node", fields, namespace={"receive": set_event}, frozen=True)
+    with pytest.raises(ModelError, match=r"a\.receive.* changes state outside the node"):
+        roamcheck.check(Network({"a": kind(event)}, moves=[Tell("a", 0)]))
+
+
+def set_event(self, sender, message):
+    self.event.set()
+
+
+def test_describe_is_exempt():
+    described = []
+
+    def describe(message):
+        described.append(time.time())
+        return "a message"
+
+    kind = make_dataclass("Node", [], namespace={"receive": lambda s, _, m: 1 / 0}, frozen=True)
+    result = roamcheck.check(Network({"a": kind()}, moves=[Tell("a", 0)], describe=describe))
+    assert isinstance(result.failure.error, ZeroDivisionError)
+    assert not result.warnings
 
 
 def test_non_dataclass_node_that_mutates_itself_raises_model_error():

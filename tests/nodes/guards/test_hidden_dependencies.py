@@ -1,11 +1,13 @@
 """Each hazard and each harmless idiom, in a frozen node, a class node, a move and a property."""
 
 import os
+import sys
 from textwrap import indent
 
 import pytest
 
 from roamcheck import ModelError, check
+from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import REPEATED_CALLS
 from support.class_nodes import IMPORTS
 
@@ -176,6 +178,8 @@ ORDINARY = [
     ("LOG = logging.getLogger('x')", "LOG.error('%s', n, stack_info=True)"),
     ("LOG = logging.getLogger('x')", "LOG.debug('%s in %s', time.time(), os.getpid())"),
     ("", "print(f'{datetime.datetime.now()}: {n}')"),
+    ("", "logging.getLogger('x').info(time.time()); sys.stderr.write(str(os.getpid()))"),
+    ("class C: log = logging.getLogger('x')", "C.log.info(time.time())"),
     ("", "warnings.warn('old')"),
     ("from sys import stderr", "print(n, file=stderr)"),
     ("import rich", "rich.print({n: 1})"),
@@ -292,3 +296,53 @@ def test_declared_code_is_accepted_silently(run, kind, module, body, name):
     assert result.ok, result
     assert not result.warnings
     assert os.environ["GUARD_TEST"] == "x" * ("environ" in body)
+
+
+@pytest.fixture
+def library(tmp_path_factory, monkeypatch):
+    """Install a library with a cache and with state."""
+    folder = tmp_path_factory.mktemp("library") / "site-packages"
+    folder.mkdir()
+    (folder / "stateful.py").write_text(
+        "CACHE, SEEN = {}, set()\n"
+        "def double(n): return CACHE.setdefault(n, 2 * n)\n"
+        "def highest(n): SEEN.add(n); return max(SEEN)"
+    )
+    monkeypatch.syspath_prepend(folder)
+    yield
+    sys.modules.pop("stateful", None)
+
+
+@pytest.mark.usefixtures("library")
+@pytest.mark.parametrize("kind", ["frozen", "move", "property"])
+def test_library_may_keep_a_cache_but_no_state(run, kind):
+    (warning,) = run(kind, "import stateful", "stateful.double(n)").warnings
+    assert "stateful.CACHE changes" in warning
+    with pytest.raises(ModelError, match=r"depends on earlier calls \(stateful\.SEEN"):
+        run(kind, "import stateful", "if stateful.highest(n) != n: return False")
+
+
+@pytest.mark.parametrize("kind", ["frozen", "move", "property"])
+def test_code_may_print_into_a_buffer(run, kind):
+    assert run(kind, "OUT = io.StringIO()", "print(n, file=OUT)").ok
+
+
+@pytest.mark.parametrize(
+    ("module", "expression", "is_cleared"),
+    [
+        ("P = namedtuple('P', 'n')", "P(max(1, 2)), LATER", True),
+        ("class Mode(enum.Enum): A = 1", "Mode.A", True),
+        ("@dataclass(frozen=True, slots=True)\nclass C: n: tuple = ()", "copy.copy(C())", True),
+        ("LOG = logging.getLogger('x')", "LOG.info('.'), print()", True),
+        ("", "time", False),
+        ("", "object(), id(0)", False),
+        ("", "__import__('time')", False),
+        ("from time import time as now", "now", False),
+        ("from random import random", "random", False),
+        ("@dataclass\nclass C: t: float = field(default_factory=time.time)", "C()", False),
+    ],
+)
+def test_only_known_code_is_spared_the_slow_path(module, expression, is_cleared):
+    cell = {"__name__": "__main__"}
+    exec(f"{IMPORTS}{module}\ndef subject(): return {expression}", cell)
+    assert FunctionGuards([cell["subject"]], []).shared.traits.is_predictable == is_cleared

@@ -61,6 +61,7 @@ def check_system(
     options = options or EngineOptions()
     options.validate(engine)
     builder = system.builder()
+    builder.record_reach()
     if counts_guards:
         builder.count_guards()
     if system.why_not_applicable() is not None:

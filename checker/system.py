@@ -216,6 +216,10 @@ class ModelBuilder(ABC):
         """Use the declared symmetry, unless `obstacle` says why the search cannot."""
         return
 
+    def record_reach(self) -> None:
+        """Record what the steps reach, for `unreached`."""
+        return
+
     def count_guards(self) -> None:
         """Instrument the published algorithms for `uncovered_guards`."""
         return

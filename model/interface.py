@@ -317,6 +317,8 @@ class Model:
     describe_bounds: Callable[[], str] = field(default=lambda: "within", compare=False, repr=False)
     # The record behind `describe_bounds`: by constraint, the places at which it has pruned.
     exceeded_bounds: dict[str, set[str]] = field(default_factory=dict, compare=False, repr=False)
+    # A `compiler.cut_offs.CutOffs`, to which engines report steps that stay in the constraints.
+    cut_offs: Any = field(default=None, compare=False, repr=False)
 
     @property
     def declares_quiescence(self) -> bool:

@@ -16,6 +16,7 @@ from typing import Any, Final
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
 from .guards.mutation import MutationGuard
 from .outcomes import HandlerCall, Outcome, format_outcomes, parse_outcomes
+from .recording import traced
 from .sends import FIFO, SendOrder
 from .values.identity import SET, identity, is_copy, node_identity, referents
 from .values.set_order import MAX_ORDERS, SetView, convert_sets, node_view, order_error, try_orders
@@ -219,7 +220,8 @@ def call_handler(
 ) -> list[Outcome]:
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
     try:
-        return parse_outcomes(handler(*arguments), node, where)
+        # The body of a generator runs only while its outcomes are parsed.
+        return traced(lambda: parse_outcomes(handler(*arguments), node, where))
     except (Exception, SystemExit) as error:
         raise handler_error(where, handler, arguments, error) from error
 

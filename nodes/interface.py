@@ -70,6 +70,7 @@ from .outcomes import (
     validate_sends,
 )
 from .outcomes import Later as Later
+from .recording import record_link_down, traced
 from .sends import FIFO, SendOrder
 from .sends import Close as Close
 from .sends import Note as Note
@@ -201,6 +202,7 @@ class NodeState:
                     f"{where} sends {send!r}, but {me} is never linked to {send[0]}; {hint}"
                 )
             else:
+                record_link_down(me, send[0])
                 branches = [
                     (after, (*sent, *resent))
                     for state, sent in branches
@@ -260,9 +262,9 @@ def call_timers(state: NodeState) -> Any:
     has_sets = SET in guard.encoding
     where = f"{type(node).__name__}.timers()"
     # With sets, the result comes from a copy below; the original is called only for the guard.
-    timers = node.timers() if guard.is_needed or not has_sets else None
+    timers = traced(node.timers) if guard.is_needed or not has_sets else None
     guard.verify(where)
-    return single_result(where, node_view(node).timers, timers_key) if has_sets else timers
+    return traced(single_result, where, node_view(node).timers, timers_key) if has_sets else timers
 
 
 def timers_key(timers: Any) -> frozenset[str]:
@@ -283,7 +285,7 @@ def call_actions(state: NodeState) -> tuple[Any, ...]:
             raise ModelError(f"{where} must return a list, got {actions!r}")
         return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
 
-    actions: tuple[Any, ...] = call_order_free(where, listed, state.node, identity)
+    actions: tuple[Any, ...] = traced(call_order_free, where, listed, state.node, identity)
     guard.verify(where)
     require_hashable(actions, where)
     return actions

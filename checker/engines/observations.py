@@ -1,4 +1,4 @@
-"""The events and exceeded bounds that a search records, from which its warnings are derived.
+"""What a search records besides states, from which its warnings and `unreached` are derived.
 
 Spark tasks report these observations and checkpoints store them, so that the result does not depend
 on which process ran a handler.
@@ -10,9 +10,11 @@ from collections.abc import Iterable, Sequence
 
 from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.system import ModelBuilder
+from roamcheck.model.compiler.cut_offs import Call
 from roamcheck.model.interface import Model
+from roamcheck.nodes.recording import recorded
 
-Observation = tuple[str, ...]  # a kind, a node or constraint, and an event, timer, warning or place
+Observation = tuple[str, ...]  # a kind and its details; see `Observations.merge`
 
 
 class Observations:
@@ -32,31 +34,49 @@ class Observations:
         result += [("timer", *timer) for timer in self.compiler.deferred_timers.items()]
         for name, places in self.model.exceeded_bounds.items():
             result += [("bound", name, place) for place in sorted(places)]
+        recorder = self.builder.recorder
         with self.builder.system.imports():
             self.builder.guards.verify()
             result += [("doubt", "", text) for text in self.builder.guards.warnings()]
             if (lowering := self.builder.lowering) is not None:
-                result += [("warning", "", text) for text in lowering.verified_warnings()]
+                warnings = recorded(recorder, lowering.verified_warnings)  # it may run handlers
+                result += [("warning", "", text) for text in warnings]
+        if recorder is not None:
+            result += [("line", key, str(line)) for key, line in sorted(recorder.lines)]
+            result += [("disturbed", *message) for message in sorted(recorder.disturbed)]
+            result += [("gaps",)] if recorder.has_gaps else []
+        if (cut_offs := self.model.cut_offs) is not None:
+            result += [("made", *call) for call in sorted(cut_offs.made)]
+            result += [("inside", *call) for call in sorted(cut_offs.inside)]
         return result
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
-        """Add the observations of another process: facts for warnings, which its search noted.
-
-        Each is (kind, subject, detail): an "event" that occurred, a "timer" of a node that was
-        deferred for a peer, a "bound" and the place that exceeded it, or the text of a "warning"
-        about class nodes or a "doubt" about other code.
-        """
-        for kind, subject, detail in observations:
-            assert self.builder is not None
-            assert self.compiler is not None
-            if kind == "doubt":
-                self.builder.guards.notes[detail] = None
-            elif kind == "event":
-                self.compiler.events_seen.add((subject, detail))
-            elif kind == "timer":
-                self.compiler.deferred_timers.setdefault(subject, detail)
-            elif kind == "bound":
-                self.model.exceeded_bounds.setdefault(subject, set()).add(detail)
-            else:
-                assert self.builder.lowering is not None
-                self.builder.lowering.nodes.findings.add_warnings([detail])
+        """Add what `collect` has returned in another process."""
+        builder = self.builder
+        compiler = self.compiler
+        if builder is None or compiler is None:
+            return
+        recorder = builder.recorder
+        cut_offs = self.model.cut_offs
+        for observation in observations:
+            match observation:
+                case "event", node, event:
+                    compiler.events_seen.add((node, event))
+                case "timer", node, peer:
+                    compiler.deferred_timers.setdefault(node, peer)
+                case "bound", name, place:
+                    self.model.exceeded_bounds.setdefault(name, set()).add(place)
+                case "doubt", _, text:
+                    builder.guards.notes[text] = None
+                case "warning", _, text if builder.lowering:
+                    builder.lowering.nodes.findings.add_warnings([text])
+                case "line", function, line if recorder:
+                    recorder.lines.add((function, int(line)))
+                case "disturbed", cause, sender, receiver if recorder:
+                    recorder.disturbed.add((cause, sender, receiver))
+                case ("gaps",) if recorder:
+                    recorder.has_gaps = True
+                case "made", *call if cut_offs:
+                    cut_offs.made.add(Call(*call))
+                case "inside", *call if cut_offs:
+                    cut_offs.inside.add(Call(*call))

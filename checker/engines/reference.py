@@ -41,6 +41,7 @@ from roamcheck.model.interface import (
     StepKind,
     fire,
 )
+from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
 from .system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
@@ -108,6 +109,9 @@ class ReferenceSearch:
         self.keeps_edges = self.declares_quiescence or has_liveness
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
+        # `model.cut_offs` keeps this mapping up to date. It is nearly always empty.
+        self.awaited_actions = {} if model.cut_offs is None else model.cut_offs.awaited
+        self.admitted_inputs: set[ExactTuple] = set()  # those reported to it
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.hit_state_limit = False
@@ -217,7 +221,26 @@ class ReferenceSearch:
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
                 targets.append(target)
+        if self.awaited_actions:
+            self.report_admitted(i, steps, targets)
         self.record_edges(i, steps, targets, is_active)
+
+    def report_admitted(self, i: int, steps: list[int], targets: list[int]) -> None:
+        """Tell `model.cut_offs` which of the steps that it awaits stay in bounds from state i."""
+        model = self.model
+        row = self.states[i]
+        target_by_step = dict(zip(steps, targets, strict=True))
+        for index in model.cut_offs.awaited_steps(model):
+            step = model.steps[index]
+            # A step that needs an effect has no edge where it is a self-loop.
+            if target_by_step.get(index, i if step.needs_effect else PRUNED) == PRUNED:
+                continue
+            slots = (step.footprint.takes, *step.footprint.reads)
+            inputs = [row[slot] for slot in slots if slot is not None]
+            key = ExactTuple((step.action, step.arguments, *inputs))
+            if key not in self.admitted_inputs:
+                self.admitted_inputs.add(key)
+                model.cut_offs.admit(model, index, self.state(row))
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
         """Store the edges of state i, and check it as quiescent unless a node is active.

@@ -15,8 +15,10 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
+from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
+from roamcheck.model.compiler.cut_offs import CutOffs
 from roamcheck.model.compiler.execution import DiallingDetected
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
@@ -28,17 +30,20 @@ from roamcheck.model.compiler.properties import (
 )
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
-from roamcheck.model.network import Network
+from roamcheck.model.network import ALL, Network
+from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.errors import (
     HandlerError,
     RebuildModel,
     RoamcheckError,
     UsageError,
 )
+from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from .libraries import library_hashes
+from .network_unreached import SearchGaps, missed_lines
 from .network_warnings import network_warnings
 
 if TYPE_CHECKING:
@@ -80,6 +85,9 @@ class NetworkBuilder(ModelBuilder):
         # The memoized handler calls of immutable nodes, kept so that a rebuild repeats none.
         self.reactions: dict[Any, Any] = {}
         self.guards = NetworkGuards(system.network)
+        # Memoized calls are not repeated, so the record of them must outlive a rebuild too.
+        self.recorder: Recorder | None = None
+        self.handler_functions: list[HandlerFunction] = []
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         """Return `use(model, layout)`, where `layout` maps nodes and links to parts of the state.
@@ -108,6 +116,8 @@ class NetworkBuilder(ModelBuilder):
                 self.discard_model()
                 # Free the cached results of handler calls.
                 self.reactions = {}
+                if self.recorder is not None:
+                    self.recorder.stop_monitoring()
 
     def learn(self, reason: RebuildModel) -> None:
         """Replace the system by one whose model will not raise `reason` again.
@@ -141,6 +151,10 @@ class NetworkBuilder(ModelBuilder):
         if self.model is None or self.compiler is None:
             self.compiler = self.new_compiler()
             self.compiler.guards = self.guards
+            self.compiler.recorder = self.recorder
+            # An excluded exception prunes steps like a bound, but is reported as a violation.
+            if self.recorder and is_bounded(system.network) and not system.excluded_failures:
+                self.compiler.cut_offs = CutOffs()
             model = compile_model(self.compiler, system.name, system.excluded_failures)
             model = restricted(model, system.selected)
             # The engines keep their memo tables in `learned`, for the next search of this model.
@@ -192,7 +206,7 @@ class NetworkBuilder(ModelBuilder):
     def verify(self) -> None:
         """Finish the deferred checks of the user's code. Raises ModelError or RebuildModel."""
         if self.lowering is not None:
-            self.lowering.verify()
+            recorded(self.recorder, self.lowering.verify)  # it may run handlers
         self.guards.verify()
 
     def merge_dict_orders(self, merges: bool) -> None:
@@ -202,6 +216,14 @@ class NetworkBuilder(ModelBuilder):
             self.system = replace(
                 self.system, merges_dicts=merges, excluded_failures=(), branch_limits={}
             )
+
+    def record_reach(self) -> None:
+        initial = self.system.network.initial_nodes()
+        with self.system.imports():
+            self.handler_functions = handler_functions(
+                node for nodes in initial for node in nodes.values()
+            )
+        self.recorder = Recorder(self.handler_functions)
 
     def allow_symmetry(self, obstacle: str | None) -> None:
         """Use the declared symmetry, unless `obstacle` says why the search cannot."""
@@ -228,11 +250,25 @@ class NetworkBuilder(ModelBuilder):
         yield from self.guards.warnings()
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
 
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        if self.recorder is None or self.compiler is None:
+            return
+        self.verify()
+        symmetric = self.system.network.symmetric if self.uses_symmetry else ()
+        gaps = SearchGaps(self.compiler, model, exploration, symmetric)
+        yield from gaps.handlers()
+        yield from gaps.faults()
+        yield from missed_lines(self.handler_functions, self.recorder)
+
     def library_hashes(self) -> dict[str, str]:
         """Return a hash of each installed package that the class nodes use, by name."""
         if self.lowering is None:
             return {}
         return library_hashes(self.lowering.nodes.findings.packages)
+
+
+def is_bounded(network: Network) -> bool:
+    return network.within is not None or network.capacity != ALL
 
 
 def place_of(error: BaseException) -> str | None:
@@ -290,6 +326,7 @@ def compile_model(
             constraints=tuple(bounds.predicates),
             describe_bounds=bounds.describe,
             exceeded_bounds=bounds.exceeded,
+            cut_offs=compiler.cut_offs,
         )
     except HandlerError as error:
         failure = error

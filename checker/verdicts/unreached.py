@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from os.path import basename
 from typing import Literal
 
 MAX_SHOWN = 8  # JSON lists all
@@ -27,14 +28,17 @@ class Unreached:
 
     @property
     def is_vacuous(self) -> bool:
-        """Whether the check tested less than the model asks for. Correct code has dead lines."""
-        return self.kind != "lines"
+        """Whether a bound has removed a part of the protocol.
+
+        Correct code has dead lines. A crash or a disconnect matters even if no message is lost.
+        """
+        return self.kind == "cut-off"
 
     def __str__(self) -> str:
         if self.file is None:
             return self.text
         span = "" if self.last_line in (None, self.line) else f"-{self.last_line}"
-        return f"{self.file}:{self.line}{span}: {self.text}"
+        return f"{basename(self.file)}:{self.line}{span}: {self.text}"
 
 
 def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:

@@ -88,7 +88,10 @@ class NodeAction(BranchingAction):
         for k, slot in enumerate(reads):
             # `act` takes slots by name, and nodes as the objects on which handlers are called.
             slots[names[slot]] = wrap(names[slot], values[k])
-        return tuple(self.act(slots, message)) or (Disabled(NO_DEFERRAL),)
+        outcomes = tuple(self.act(slots, message))
+        if self.layout.cut_offs is not None:
+            self.layout.cut_offs.add(self.narrowed_key, self.name, outcomes)
+        return outcomes or (Disabled(NO_DEFERRAL),)
 
     def outcomes_in(self, context: StepContext) -> Outcomes:
         """Return the action's outcomes for the input of one of its steps."""

@@ -18,6 +18,7 @@ from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.interface import Close, Note, Open
+from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
 from roamcheck.nodes.sends import Raised, ResetTimer
 
 from .channels import payload
@@ -236,6 +237,7 @@ class StepExecution:
             # This call goes on to deliver the rest of the queue.
             yield from self.call_branching(to, "receive", sender, message)
         else:  # a crashed receiver drops the message
+            self.layout.on_disturbed(RECEIVER_DOWN, sender, to)
             yield from self.deliver_synchronous()
 
     # ---- links -----------------------------------------------------------------------------------
@@ -252,6 +254,10 @@ class StepExecution:
         """Return whether dialling would succeed."""
         # A "blocked" slot is set while a partition blocks that direction.
         flags = ("blocked", node, other), ("blocked", other, node)
+        if not self.values[other].up:
+            self.layout.on_disturbed(RECEIVER_DOWN, node, other)
+        for flag in filter(self.values.get, flags):
+            self.layout.on_disturbed(blocked_by(self.values[flag]), *flag[1:])
         return self.values[other].up and not any(map(self.values.get, flags))
 
     def has_traffic(self, channel: Channel) -> bool:
@@ -283,6 +289,7 @@ class StepExecution:
 
     def return_to_sender(self, node: str, other: str, message: Any) -> None:
         """Pass an undelivered message to the sender's `returned`, now or in a later step."""
+        self.layout.on_disturbed(LINK_DOWN, node, other)
         # The "back" slot, where it exists, queues such messages for a later step.
         if ("back", node, other) not in self.layout.slot:
             self.call(node, "returned", other, message)

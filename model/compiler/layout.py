@@ -16,6 +16,7 @@ from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import serialized_as
 from roamcheck.nodes.values.snapshot import NO_OBJECTS
@@ -65,6 +66,9 @@ class NodeLayout(ABC):
     objects = NO_OBJECTS
     faults: Sequence[Any] = ()  # see `faults/base.py`
     calls_start = True  # on a node that a change has reset
+    # Only an exhaustive check of a network sets these two, to report what it never reached.
+    recorder: Recorder | None = None
+    cut_offs: Any = None  # a `CutOffs`, if the network has bounds
 
     def __init__(
         self,
@@ -224,6 +228,11 @@ class NodeLayout(ABC):
         # An end (node, peer) can be late only if it has a "fallen" flag to remember the failure.
         later = [end for end in later if ("fallen", *end) in self.slot]
         return [end for end in (*both, *cut) if end not in later], later
+
+    def on_disturbed(self, cause: str, sender: str, receiver: str) -> None:
+        """Called when a fault drops, returns or holds up a message, or a request for a link."""
+        if self.recorder is not None:
+            self.recorder.disturbed.add((cause, sender, receiver))
 
     def on_waiting_reconnect(self, node_name: str) -> None:
         """Called when a node cannot open a link because an end has not noticed the old one fail."""

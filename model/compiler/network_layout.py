@@ -32,6 +32,7 @@ from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.recording import recorded
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.values.identity import (
     attributes,
@@ -306,7 +307,9 @@ class NetworkLayout(NodeLayout):
 
     def guarded(self, where: object, state: NodeState, call: Callable[[], T]) -> T:
         """Return the result of a call on a node. A class node brings its own guards."""
-        return call() if is_snapshot(state.node) else self.guards.steps.call(where, identity, call)
+        if is_snapshot(state.node):
+            return recorded(self.recorder, call)
+        return recorded(self.recorder, self.guards.steps.call, where, identity, call)
 
     def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
         where = f"{type(state.node).__name__}.{event}()"

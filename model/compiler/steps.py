@@ -29,6 +29,7 @@ from roamcheck.model.network import (
     Change,
     PermanentReason,
 )
+from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN
 from roamcheck.nodes.values.identity import ExactTuple, distinct, is_same, memoize
 
 from .branching import NO_DEFERRAL, EffectCache, NodeAction, Outcomes
@@ -246,6 +247,7 @@ class StepFactory:
         fault may then delay the message or add to its `Arrival`.
         """
         if slots.get(("fallen", *channel)):
+            self.layout.on_disturbed(LINK_DOWN, *channel)
             return Disabled(f"the link between {channel[0]} and {channel[1]} is up")
         arrival = Arrival(item)
         for fault in self.layout.faults:
@@ -265,7 +267,9 @@ class StepFactory:
         u, v = channel
         message, connection, is_blocked, is_urgent = arrival
         branches: Iterable[StepExecution] = [execution]
-        if execution.values[v].up and not is_blocked:
+        if not execution.values[v].up:
+            self.layout.on_disturbed(RECEIVER_DOWN, u, v)
+        elif not is_blocked:
             execution.notify_arrival(u, v, message)
             if ("in doubt", u, v) in self.layout.slot:
                 execution.append(("in doubt", u, v), message)

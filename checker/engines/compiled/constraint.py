@@ -37,6 +37,9 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     for lo in range(0, len(varying), search.memory.batch):
         selected = varying[lo : lo + search.memory.batch]
         outcomes[selected[table.outside(successors(selected))]] = OUTSIDE
+    if search.model.cut_offs is not None and search.model.cut_offs.awaited:
+        inside = outcomes != OUTSIDE
+        report_admitted(search, batch, origin[inside], indices[inside])
     outside = np.flatnonzero(outcomes == OUTSIDE)
     # The liveness check must be able to tell these steps from real self-loops.
     if len(outside) and search.quiescence is not None:
@@ -44,3 +47,25 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
         candidates.outside.append((origin[outside], indices[outside]))
     # With its parent's fingerprint, a successor counts as already visited.
     candidates.fingerprints[indices[outside]] = batch.fingerprints[origin[outside]]
+
+
+def report_admitted(
+    search: BatchExpander, batch: Chunk, origin: Integers, indices: Integers
+) -> None:
+    """Tell `model.cut_offs` of the steps that it awaits, once for each of their reactions.
+
+    `indices` are the candidates that stay in bounds, and `origin` their rows in `batch`.
+    """
+    model = search.model
+    steps = search.candidates.step.take(indices)
+    is_awaited = np.zeros(len(model.steps), bool)
+    is_awaited[model.cut_offs.awaited_steps(model)] = True
+    selected = np.flatnonzero(is_awaited[steps])
+    reactions = search.candidates.reaction.take(indices[selected])
+    distinct, first = np.unique(reactions, return_index=True)
+    reported = search.tables.constraints.reported
+    for reaction, k in zip(distinct.tolist(), selected[first].tolist(), strict=True):
+        if reaction not in reported:
+            reported.add(reaction)
+            state = search.tables.state(batch.rows[origin[k]].tolist())
+            model.cut_offs.admit(model, int(steps[k]), state)

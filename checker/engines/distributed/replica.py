@@ -61,6 +61,7 @@ class Replica:
         if isinstance(built, Model):
             return cls(built)
         builder = built.builder()
+        builder.record_reach()
         return cls(builder.with_model(as_explored), builder)
 
     def imports(self) -> AbstractContextManager[object]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import count, product
+from itertools import compress, count, product
 from typing import Self
 
 from roamcheck.model.compiler.channels import Ended
@@ -18,6 +18,7 @@ from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
+from roamcheck.nodes.recording import LINK_DOWN
 
 
 class TcpExecution(StepExecution):
@@ -47,6 +48,7 @@ class TcpExecution(StepExecution):
         if self.is_live(*channel):  # a send on an ended connection vanishes
             super().put_on_channel(channel, message)
         else:
+            self.layout.on_disturbed(LINK_DOWN, *channel)
             self.events.append((channel[0], "discarded", (channel[1], message)))
 
     def pending_detection(
@@ -119,6 +121,8 @@ class TcpExecution(StepExecution):
         if not self.is_live(node, other):
             self.values["ended", other, node] = self.values["ended", other, node][:-1]
         # The channel (other, node) holds the messages that the node will now never read.
+        if self.values.get((other, node)):
+            self.layout.on_disturbed(LINK_DOWN, other, node)
         self.values |= {("live", node, other): None, (other, node): ()}
         self.values[node] = self.values[node].without_link(other)
 
@@ -132,6 +136,8 @@ class TcpExecution(StepExecution):
         number.
         """
         contents = [self.values.get(channel, ()) for channel in channels]
+        for channel in compress(channels, contents):
+            self.layout.on_disturbed(LINK_DOWN, *channel)
         prefixes = [
             [messages] if is_graceful else [messages[:n] for n in range(len(messages), -1, -1)]
             for messages in contents

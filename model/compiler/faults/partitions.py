@@ -14,6 +14,7 @@ from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Heal, Move, Network, Partition
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.recording import blocked_by
 
 from .base import Fault, at_most, used_up
 
@@ -84,7 +85,9 @@ class Partitions(Fault):
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
         """Mark the arrival as blocked if a partition covers its channel."""
-        return arrival._replace(is_blocked=bool(slots.get(("blocked", *channel))))
+        if causes := slots.get(("blocked", *channel)):
+            self.layout.on_disturbed(blocked_by(causes), *channel)
+        return arrival._replace(is_blocked=bool(causes))
 
 
 def block(cause: int, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:

@@ -34,6 +34,7 @@ from roamcheck.model.interface import (
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.recording import LINK_DOWN
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
@@ -166,6 +167,8 @@ class Time(Fault):
                 values[name] = self.with_timers(name, before, value, execution.events)
             elif has_tag(name, "fallen") and value and ("back", *name[1:]) not in self.layout.slot:
                 # Nothing can observe these messages, and a periodic sender would pile them up.
+                if values.get(name[1:]) or execution.appended.get(name[1:]):
+                    self.layout.on_disturbed(LINK_DOWN, *name[1:])
                 values[name[1:]] = ()
                 for message in execution.appended.pop(name[1:], ()):
                     execution.events.append((name[1], "discarded", (name[2], message)))

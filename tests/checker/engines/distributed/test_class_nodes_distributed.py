@@ -132,6 +132,36 @@ def test_resumed_search_keeps_counts_and_warnings(name, counter, tmp_path):
     assert comparable_result(resumed) == comparable_result(roamcheck.check(model))
 
 
+RELAY = """
+from roamcheck import Crash, Network, Node, Tell
+
+class Relay(Node):
+    def receive(self, sender, message):
+        if message == "first":
+            self.send("b", "ping")
+        elif message == "burst":
+            self.send("b", "ping")
+            self.send("b", "ping")
+        elif message == "never":
+            self.count = 0
+
+def network():
+    moves = [[Tell("a", "first"), Tell("a", "wait"), Tell("a", "burst")], Crash("b"), Crash("c")]
+    return Network(dict(a=Relay(), b=Relay(), c=Relay()), moves=moves, capacity=1)
+"""
+
+
+@each_engine
+def test_other_processes_report_what_they_reached(name, tmp_path):
+    (model := tmp_path / "relay.py").write_text(RELAY)
+    expected = roamcheck.check(model, engine="reference").unreached
+    assert [entry.kind for entry in expected][:2] == ["cut-off", "fault"]
+    assert roamcheck.check(model, engine=name).unreached == expected
+    options = {"engine": name, "checkpoint": tmp_path / "c"}
+    assert not roamcheck.check(model, max_depth=3, **options).stats.complete
+    assert roamcheck.check(model, resume=True, **options).unreached == expected
+
+
 @each_engine
 def test_changed_global_is_refused_before_its_level_is_saved(name, counter, tmp_path, monkeypatch):
     monkeypatch.setattr(Guards, "after_call", lambda *_: None)  # as for a large global

@@ -1,0 +1,139 @@
+"""Find the handlers whose every call leads beyond the bounds, at no cost for each transition.
+
+An action is evaluated once per input, and so knows which handlers it calls. But whether its result
+is inside the bounds depends on the rest of the state, which only the engine sees. So a new kind of
+call makes its action *awaited*, and an engine reports a transition of an awaited action that stays
+inside. Usually the first one does, after which nothing is awaited.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from enum import Enum
+from typing import Any, NamedTuple
+
+from roamcheck.model.effects import Branch
+from roamcheck.model.interface import Disabled, Model, State, evaluate_step, footprint_in_state
+from roamcheck.nodes.handlers import HANDLERS
+from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.snapshot import Packet
+
+from .execution import Event, Outcome
+
+TAG_FIELDS = ("kind", "type", "tag", "op")
+# The steps that spend these budgets. Each affects a message whenever it happens.
+BUDGET_ACTIONS = {
+    "losses": "lose",
+    "duplicates": "deliver again later",
+    "early": "timeout too early",
+}
+MAX_PACKETS = 10_000
+
+
+class Call(NamedTuple):
+    """A kind of handler call; or, without a node, one of the BUDGET_ACTIONS."""
+
+    node: str
+    event: str
+    subject: str = ""  # the kind of its message, timer or action
+
+
+class CutOffs:
+    """The calls that the steps of one model make, and those that were seen to stay in bounds."""
+
+    def __init__(self) -> None:
+        self.made: set[Call] = set()
+        self.inside: set[Call] = set()
+        self.awaited: dict[Hashable, set[Call]] = {}  # by the `narrowed_key` of an action
+        self.packet_kinds: dict[str, str] = {}  # by digest
+        self.known_steps: tuple[object, list[int]] = None, []  # the last `awaited_steps`
+
+    def add(self, key: Hashable, action: str, outcomes: Iterable[Outcome | Disabled]) -> None:
+        """Record the calls in the outcomes of one evaluation of an action."""
+        for outcome in outcomes:
+            if isinstance(outcome, Outcome):
+                for call in self.calls(action, outcome.events):
+                    if call not in self.inside:
+                        self.made.add(call)
+                        if key not in self.awaited:
+                            self.known_steps = None, []
+                        self.awaited.setdefault(key, set()).add(call)
+
+    def awaited_steps(self, model: Model) -> Sequence[int]:
+        """Return the steps for which `admit` may tell something new."""
+        if self.known_steps[0] is not model.steps:
+            indices = [
+                index
+                for index, step in enumerate(model.steps)
+                if isinstance(step.act, Branch) and step.act.action.narrowed_key in self.awaited
+            ]
+            self.known_steps = model.steps, indices
+        return self.known_steps[1]
+
+    def admit(self, model: Model, index: int, state: State) -> None:
+        """Record that this step does not lead from `state` beyond the bounds."""
+        step = model.steps[index]
+        footprint = footprint_in_state(model, step, state)
+        if isinstance(footprint, Disabled):
+            return
+        channel: Any = (None,) if footprint.takes is None else state[footprint.takes]
+        values = [state[slot] for slot in footprint.reads]
+        context = evaluate_step(step, footprint, channel[0], values)
+        if isinstance(context, Disabled):
+            return
+        self.inside.update(self.calls(step.action, context.events))
+        for key, calls in [*self.awaited.items()]:
+            if calls <= self.inside:
+                del self.awaited[key]
+                self.known_steps = None, []
+
+    def calls(self, action: str, events: Iterable[Event]) -> list[Call]:
+        """Return the calls of a step. Some `events` only annotate a trace."""
+        calls = [
+            Call(node, event, self.subject(event, arguments))
+            for node, event, arguments in events
+            if event in HANDLERS
+        ]
+        return [*calls, Call("", action)] if action in BUDGET_ACTIONS.values() else calls
+
+    def subject(self, event: str, arguments: Sequence[Any]) -> str:
+        """Return the kind of a handler's message, timer or action; "" if it has none."""
+        if event not in ("receive", "returned", "timeout", "act"):
+            return ""
+        value = arguments[-1]
+        if type(value) is str or Packet not in type(value).__mro__:  # `isinstance` is slow here
+            return kind_of(value)
+        if value.digest not in self.packet_kinds:
+            if len(self.packet_kinds) >= MAX_PACKETS:
+                self.packet_kinds.clear()
+            self.packet_kinds[value.digest] = kind_of(value.unpack())
+        return self.packet_kinds[value.digest]
+
+
+def kind_of(message: object) -> str:
+    """Return what a handler is likely to dispatch on: a tag, or else a class. "" for plain data."""
+    kind = type(message)
+    if kind is tuple or kind is list:
+        return tag_text(next(iter(message), None))  # type: ignore[call-overload]
+    if isinstance(message, str | Enum):
+        return tag_text(message)
+    is_plain = kind.__module__ == "builtins"
+    if isinstance(message, dict):
+        fields: Mapping[str, Any] = message
+    else:
+        fields = {} if is_plain else attributes(message)
+    tags = (tag_text(fields[name]) for name in TAG_FIELDS if name in fields)
+    return next(filter(None, tags), "" if is_plain else kind.__name__)
+
+
+def tag_text(tag: object) -> str:
+    """Return a tag as text, without any number: to cut off "ping 3" is what a bound is for."""
+    if isinstance(tag, Enum):
+        return f"{type(tag).__name__}.{tag.name}"
+    return f'"{word}"' if isinstance(tag, str) and (word := without_number(tag)) else ""
+
+
+def without_number(text: str) -> str:
+    # A digit between letters belongs to a name, as in "phase1a".
+    return text if text.isalpha() else re.split(r"\d+(?![^\W_])", text)[0].rstrip(" :=#_-")

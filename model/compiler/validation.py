@@ -16,7 +16,9 @@ from roamcheck.model.network import (
     Network,
     Partition,
     Restart,
+    Tell,
 )
+from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.lint import (
@@ -28,9 +30,11 @@ from roamcheck.nodes.guards.lint import (
 )
 from roamcheck.nodes.handlers import METHODS
 from roamcheck.nodes.outcomes import require_hashable
+from roamcheck.nodes.values.identity import attributes, mark_constant_node
 from roamcheck.nodes.values.snapshot import Snapshot
 
 from .durations import parse_duration
+from .guards import property_functions
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal"), "transport": ("link", "tcp")}
 BUDGETS = ("at_most", "losses", "duplicates", "early")
@@ -62,6 +66,7 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
     for name, node in frozen:
         require_hashable(node, name)
     accepted_warnings(frozen_findings(net))
+    mark_constant_nodes(net, [node for _, node in frozen])
     for kind in dict.fromkeys(type(node) for _, node in frozen):
         if not any(callable(getattr(kind, method, None)) for method in (*METHODS, "act")):
             raise ModelError(
@@ -92,9 +97,19 @@ def frozen_findings(net: Network) -> Iterator[Finding]:
             yield from frozen_node_findings(node, mentions, restarts)
 
 
-def property_functions(net: Network) -> Iterator[object]:
-    yield from (*net.always, *net.at_rest, *net.at_last, *net.sometimes)
-    yield from (net.within, *(function for pair in net.leads_to for function in pair))
+def mark_constant_nodes(net: Network, frozen: Collection[Any]) -> None:
+    """Find the frozen nodes without `__eq__` that the model's code or data refers to."""
+    kinds: list[Any] = [*dict.fromkeys(map(type, frozen))]
+    by_address = {kind for kind in kinds if kind.__eq__ is object.__eq__}
+    if not by_address:
+        return
+    messages = [move.message for move in net.all_moves() if isinstance(move, Tell)]
+    parts = [part for node in frozen for part in attributes(node).values()]
+    scan = Scan(is_harmless=lambda path: False)
+    scan.add("", (*kinds, *property_functions(net), *net.all_moves(), *messages, *parts))
+    for value in scan.visited.values():
+        if type(value) in by_address:
+            mark_constant_node(value)
 
 
 def may_restart(network: Network) -> bool:

@@ -57,6 +57,7 @@ PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
 referents: dict[str, Any] = {}  # by serial; keeps the objects alive, so no address is reused
 _references: dict[int, str] = {}  # by address
 _dict_records: set[type] = set()  # dataclasses whose identity is that of their __dict__
+_constant_nodes: dict[int, str] = {}  # by address: the serial; see `mark_constant_node`
 _serials = count()
 _recent: dict[int, tuple[str, Any]] = {}  # by address: the encoding, and the value itself
 _recent_bytes = 0
@@ -90,9 +91,19 @@ def identity(value: Any) -> str:
 
 
 def node_identity(node: Any) -> str:
-    """Return `identity`, but ignore the node's own address if its class has no `__eq__`."""
+    """Return `identity`, but ignore the address of a node without `__eq__`, unless a constant."""
     kind: Any = type(node)
-    return _instance_encoder(kind)(node) if kind.__eq__ is object.__eq__ else identity(node)
+    if kind.__eq__ is not object.__eq__:
+        return identity(node)
+    return _instance_encoder(kind)(node) + _constant_nodes.get(id(node), "")
+
+
+def mark_constant_node(node: Any) -> None:
+    """Tell a node without `__eq__` from its copies, because code can compare a node with it."""
+    if id(node) not in _constant_nodes:
+        # Only the serial is added, so that stored digests stay the same.
+        _constant_nodes[id(node)] = SERIAL.findall(_reference(node))[-1]
+        clear_cache()
 
 
 SERIALIZATION_TAGS: dict[object, str] = {}  # by class; subclasses do not inherit a tag

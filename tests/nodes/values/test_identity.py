@@ -337,3 +337,26 @@ def test_attribute_that_a_decimal_gains_is_noticed():
     before = identity(price)
     price.currency = "EUR"
     assert identity(price) != before
+
+
+@pytest.mark.parametrize("options", ENGINES)
+def test_constant_nodes_without_eq_are_told_apart(options):
+    @dataclass(frozen=True, eq=False)
+    class Phase:
+        is_done: bool = False
+
+        def receive(self, sender, message):
+            return Phase(True) if self == busy else busy
+
+    busy = Phase()
+
+    def never_busy(a):
+        return a != busy
+
+    def never_done(a):
+        return not a.is_done
+
+    net = Network({"a": Phase()}, may=[Tell("a", "go")], always=[never_busy, never_done])
+    result = roamcheck.check(net, **options)
+    assert result["never_busy"].trace is not None
+    assert result["never_done"].trace is not None

@@ -110,7 +110,8 @@ class ClassNodes:
         if kind not in self.handler_warnings:
             self.handler_warnings[kind] = self.validate_class(kind, definition.kind)
         known = self.handler_warnings[kind]
-        warnings = accepted_warnings(node_findings(node, definition.kind))
+        mentions = Mentions(kind, definition.kind, *guard_roots(self.network))
+        warnings = accepted_warnings(node_findings(node, definition.kind, mentions))
         known += [text for text in warnings if text not in known]
 
     @cached_property
@@ -202,12 +203,13 @@ class Lowering:
     def idle_timer_tables(self) -> Iterator[str]:
         """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
         for kind, reported in self.nodes.handler_warnings.items():
-            is_data = hasattr(kind, "timers") and not has_method(kind, "timers")
-            if is_data and has_method(kind, "timeout"):
-                states = self.nodes.table.states.values()
-                warning = timers_as_data(kind)
-                if warning not in reported and not any(s.timers for s in states if s.kind is kind):
-                    yield warning
+            if has_method(kind, "timers") or not has_method(kind, "timeout"):
+                continue
+            if any(s.timers for s in self.nodes.table.states.values() if s.kind is kind):
+                continue
+            is_data = hasattr(kind, "timers") or "timers" in Mentions(kind)
+            if is_data and timers_as_data(kind) not in reported:
+                yield timers_as_data(kind)
 
     def own_warnings(self) -> Iterator[str]:
         """Yield the warnings about the handlers that have run in this process."""

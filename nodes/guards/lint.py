@@ -207,10 +207,13 @@ def ignored_settings(node: Any, stored: Collection[str]) -> Iterator[str]:
     """Yield "ignore" and "stubs" if the node's attribute of that name has the setting's form."""
     if names_attributes(value_of(node, "ignore"), stored):
         yield "ignore"
-    stubs = value_of(node, "stubs")
-    items = stubs.items() if isinstance(stubs, Mapping) else ()
-    if any("." in str(path) and callable(stub) for path, stub in items):
+    if is_stub_table(value_of(node, "stubs")):
         yield "stubs"
+
+
+def is_stub_table(value: object) -> bool:
+    items = value.items() if isinstance(value, Mapping) else ()
+    return any("." in str(path) and callable(stub) for path, stub in items)
 
 
 def hidden_handlers(node: Any) -> Iterator[Finding]:

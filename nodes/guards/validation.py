@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from difflib import get_close_matches
 from inspect import isabstract
 
-from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method
 from roamcheck.nodes.values.identity import attributes
 
@@ -15,11 +16,14 @@ from .lint import (
     discarded_results,
     hidden_handlers,
     ignored_settings,
+    is_stub_table,
+    own_bases,
     similar_names,
     unpaired_handlers,
     wrong_signatures,
 )
 
+SETTINGS = ("durable", "ignore", "stubs")
 NO_TIMER = "no timer is set; write def timers(self), or call self.set_timer"
 
 
@@ -65,7 +69,7 @@ def node_class_findings(
 def hidden_declarations(kind: type[Node]) -> Iterator[Finding]:
     """Warn of each class attribute that one of `Node` takes precedence over."""
     for base in kind.__mro__[kind.__mro__.index(Node) + 1 :]:
-        for setting in ("durable", "ignore", "stubs"):
+        for setting in SETTINGS:
             value = vars(base).get(setting)
             if isinstance(value, Collection) and value and not getattr(kind, setting):
                 yield Finding(
@@ -95,7 +99,26 @@ def timers_as_data(kind: type[Node]) -> str:
     return f"{kind.__name__}.timers is data, so {NO_TIMER}"
 
 
-def node_findings(node: Node, original: type[Node]) -> Iterator[Finding]:
+def misspelled_settings(
+    kind: type[Node], stored: Collection[str], mentions: Mentions
+) -> Iterator[Finding]:
+    """Warn of each unused class attribute with the form of a setting, and nearly its name."""
+    members = {name: value for base in own_bases(kind) for name, value in vars(base).items()}
+    for name, value in members.items():
+        if name in SETTINGS or name.startswith("__") or not isinstance(value, Collection):
+            continue
+        # The first word is compared as well, for names such as `durable_fields`.
+        spelling = name.lower().strip("_")
+        words = spelling, spelling.partition("_")[0]
+        similar = {match for word in words for match in get_close_matches(word, SETTINGS, 1, 0.75)}
+        for setting in sorted(similar):
+            fits = is_stub_table(value) if setting == "stubs" else names_attributes(value, stored)
+            if fits and value != getattr(kind, setting) and name not in mentions:
+                text = f"{kind.__name__}.{name} has no effect; did you mean {setting}?"
+                yield Finding(text, is_error=False)
+
+
+def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Iterator[Finding]:
     """Report the attributes without effect of a live node, which began in class `original`."""
     kind = type(node)
     yield from hidden_handlers(node)
@@ -106,6 +129,16 @@ def node_findings(node: Node, original: type[Node]) -> Iterator[Finding]:
             is_error=False,
         )
     stored = attributes(node)
+    yield from misspelled_settings(kind, stored, mentions)
+    # An empty string is a placeholder for type checkers, and a field's default is meant to yield.
+    declared = getattr(kind, "name", "")
+    is_hidden = isinstance(declared, str) and declared not in ("", stored.get("name"))
+    if is_hidden and "name" not in getattr(kind, "__dataclass_fields__", ()) and "name" in mentions:
+        yield Finding(
+            f"{kind.__name__}.name = {declared!r} is hidden by the node's name, which is its key in"
+            " the network; rename the attribute",
+            is_error=False,
+        )
     for name in ignored_settings(node, stored):
         if name in stored and stored[name] != getattr(kind, name):
             yield Finding(

@@ -525,3 +525,54 @@ def test_name_may_be_a_slot():
             self.count = self.name == "a"
 
     assert is_violated(run(Slotted(), GO))
+
+
+def test_timer_table_of_an_instance_that_is_never_used_is_reported():
+    class Unarmed(Counter):
+        def start(self):
+            self.timers = {"election": 0.3}
+
+        def link_down(self, other):
+            arm(self)
+
+        def timeout(self, name):
+            self.count = 1
+
+    assert_warns(Unarmed(), "timers is data")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "setting"),
+    [
+        ("durables", ("count",), "durable"),
+        ("DURABLE", ["count"], "durable"),
+        ("durable_fields", "count", "durable"),
+        ("ignored", {"count"}, "ignore"),
+        ("stub", {"os.urandom": untouched}, "stubs"),
+    ],
+)
+def test_misspelled_setting_is_reported(name, value, setting):
+    assert_warns(type("Typo", (Counter,), {name: value})(), f"did you mean {setting}?")
+
+
+def test_data_may_resemble_a_setting():
+    class Filter(Counter):
+        ignored = ("count",)
+        durables = ("fridge",)
+
+        def receive(self, sender, message):
+            self.count = message in self.ignored
+
+    assert not run(Filter(), GO).warnings
+
+
+def test_class_attribute_that_the_name_hides_is_reported():
+    class Leader(Counter):
+        name = "leader"
+
+        def receive(self, sender, message):
+            self.count = self.name == "leader"
+
+    assert_warns(Leader(), "name = 'leader' is hidden", GO)
+    for name in ("", "a"):
+        assert not run(type("Same", (Leader,), {"name": name})(), GO).warnings

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import inspect
 import os
+import weakref
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dis import get_instructions
 from functools import partial
@@ -28,6 +29,7 @@ CACHE = (
     " the function in harmless"
 )
 ENVIRON = "os.environ is used at {}; state kept there is not detected"
+FINALIZE = "weakref.finalize is used at {}; its callback is not checked, so call it yourself"
 INDIRECT = "a clock, randomness or I/O at {} may be called from C, which is not detected"
 HASH = (
     "hash() is used at {}; its result for a string differs between processes, and only one is"
@@ -58,6 +60,7 @@ def find_holes(
         LIBRARY_SET: [],
         CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
         ENVIRON: [],
+        FINALIZE: [],
         INDIRECT: [],
         HASH: [],
     }
@@ -141,6 +144,8 @@ def external_uses(
             continue
         if any(value is other for other in (os.environ, os.getenv, os.putenv)):
             yield ENVIRON, node.lineno
+        elif value is weakref.finalize and origin_of(function.namespace) is Origin.USER:
+            yield FINALIZE, node.lineno
         # The hook sees a direct call. A function that is passed on may be called from C.
         elif is_hidden_call(value) or (is_external(value) and node not in called | assigned):
             yield INDIRECT, node.lineno

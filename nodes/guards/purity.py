@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.analysis.origins import Origin, is_user_code, location, origin_of
 from roamcheck.nodes.errors import ModelError
 
 from .external import SUSPECT_NAMES, external_call, is_only_printed, uses_files
@@ -57,6 +57,7 @@ class Guards:
         self.is_hooked = False  # whether `run` has installed the profile hook
         self.runs = 0  # counted by `should_repeat`
         self.address_use: str | None = None  # where the user's code first called `id`
+        self.stale_cache: str | None = None  # see `inspect_cache_key`
 
     def should_repeat(self) -> bool:
         """Count a call, and return whether it must run twice to show that it is deterministic."""
@@ -116,8 +117,24 @@ class Guards:
                     self.address_use = location(frame.f_code, frame.f_lineno)
             elif cached and event == "return" and id(frame.f_code) in cached:
                 self.shared.add_result(cached[id(frame.f_code)], function)
+                self.inspect_cache_key(frame)
 
         return hook
+
+    def inspect_cache_key(self, frame: FrameType) -> None:
+        """Note a cached function that takes a mutable object of the state, such as `self`.
+
+        Each call gets a new copy of that object and so misses the cache, whereas a real process
+        would get the result from before the object changed.
+        """
+        code = frame.f_code
+        for name in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]:
+            value = frame.f_locals.get(name)
+            kind: Any = type(value)
+            is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
+            is_mutable = kind.__hash__ is object.__hash__ and is_user_code(kind) and not is_frozen
+            if is_mutable and id(value) not in self.shared.scan.visited:
+                self.stale_cache = self.stale_cache or self.shared.cached[id(code)]
 
     def objection(self, frame: FrameType, name: str) -> str | None:
         """Return why `frame` may not call the clock, random or I/O function `name`, or None."""
@@ -208,6 +225,11 @@ class Guards:
         yield from find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
 
     def address_warnings(self) -> Iterator[str]:
+        if self.stale_cache is not None:
+            yield (
+                f"{self.stale_cache} is cached by the address of a mutable object, and stale"
+                " results are not explored; use functools.cached_property, or list it in harmless"
+            )
         if self.address_use is not None and "id" not in self.shared.harmless:
             yield (
                 f"id() is used at {self.address_use}; addresses are not part of the state, so only"

@@ -190,7 +190,9 @@ class Lowering:
         table = self.nodes.table
         # The warnings are recomputed when new code has run, or a large set was first sampled.
         shares = self.nodes.shared_arguments.warning is not None
-        progress = len(self.nodes.guards.executed) + shares, table.sampled_call is None
+        guards = self.nodes.guards
+        copies = (guards.copied_action is not None) + (guards.stale_cache is not None)
+        progress = len(guards.executed) + shares + copies, table.sampled_call is None
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress

@@ -83,6 +83,7 @@ class CheckOptions(ConfigOptions, EnumerationOptions):
     max_depth: int | None
     first: bool
     strict: bool
+    audit: int | None
     mutant: str | None
     counts: bool
     cost: bool

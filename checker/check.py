@@ -10,8 +10,10 @@ from time import monotonic
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 
+from .audit.run import audited
 from .engines import dispatch
 from .engines.dispatch import Observer
+from .engines.memoized.engine import MemoizedSearch
 from .engines.memoized.growth import with_growth_note
 from .engines.symmetry.applicability import option_obstacle
 from .options import EngineOptions
@@ -144,7 +146,9 @@ class Check:
         in `self.earlier` and raises ExcludeFailure. The builder then prunes the steps that raise
         there, and calls this method again.
         """
+        searches: list[MemoizedSearch] = []
         watched = self.findings.watch(model)
+        watched = replace(watched, hints=replace(watched.hints, keep_tables=searches.append))
         exploration = dispatch.explore(
             self.builder, watched, self.engine, self.options, self.progress, **self.resources
         )
@@ -157,7 +161,8 @@ class Check:
         result = latest if self.earlier is None else combine(self.earlier, latest)
         error = self.error_to_exclude(latest)
         if error is None:
-            return result
+            # The audit needs the tables and memoized calls, which go when this method returns.
+            return audited(result, self.builder, next(iter(searches), None), self.options.audit)
         self.builder.verify()  # `result` may turn out to be the final one
         if self.earlier is None:
             # If the next search takes long, tell the user once that an exception is already known.

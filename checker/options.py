@@ -39,6 +39,7 @@ class EngineKeywords(TypedDict, total=False):
     partitions: int | None
     debug: bool
     strict: bool
+    audit: int | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +61,7 @@ class EngineOptions:
     debug: bool = False  # validate every step against its declared footprint
     warn_only: bool = False  # log instead of refusing where an option has no effect on this model
     strict: bool = False  # a `holds` that is vacuous, or subject to a known hole, is unknown
+    audit: int | None = None  # steps on live objects after a `holds`; None: by the model's size
 
     def validate(self, engine: str) -> None:
         """Raise UsageError for an invalid value, or an option that `engine` does not have."""
@@ -67,7 +69,7 @@ class EngineOptions:
         require_choice("fingerprint_bits", self.fingerprint_bits, (64, 128))
         for name in ("max_states", "workers", "partitions"):
             require_integer(name, getattr(self, name), 1)
-        for name in ("max_depth", "max_memory"):
+        for name in ("max_depth", "max_memory", "audit"):
             require_integer(name, getattr(self, name), 0)
         for name in ("first", "reduce", "resume", "debug", "strict"):
             require_choice(name, getattr(self, name), (True, False))

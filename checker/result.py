@@ -12,6 +12,7 @@ from roamcheck.model.compiler.properties import function_label
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
 
+from .audit.report import Audit
 from .html import html_details, html_table
 from .system import System
 from .text import format_table
@@ -219,6 +220,7 @@ class Result:
     uncovered_guards: Mapping[str, list[str]] | None = None  # for `check --counts`
     unreached: tuple[Unreached, ...] = ()  # known only after a complete search
     doubt: str | None = None  # why nothing is said to hold; see `doubted`
+    audit: Audit | None = None  # None if nothing holds, or if it was turned off
 
     def __getitem__(self, key: PropertyName) -> PropertyResult:
         """Return the result for a property, given its name or function. Raises UsageError.
@@ -313,6 +315,7 @@ class Result:
             "exception": None if self.failure is None else str(self.failure),
             "warnings": list(self.warnings),
             "unreached": [asdict(entry) for entry in self.unreached],
+            "audit": None if self.audit is None else self.audit.to_json(),
         }
 
     # ---- assertions ------------------------------------------------------------------------------
@@ -383,7 +386,9 @@ class Result:
         # If an exception left the property undecided, the trace to that exception is shown.
         shown = self[NO_EXCEPTION] if prop.undecided and self.failure else prop
         evidence = (
-            [f"{shown.caption()}:", str(shown.trace)] if shown.trace else self.stats.summary()
+            [f"{shown.caption()}:", str(shown.trace)]
+            if shown.trace
+            else [*self.stats.summary(), *self.audit_lines()]
         )
         return "\n".join(
             [f"{name} {phrase}, {expectation}{reason}", *self.system.heading(), *evidence]
@@ -403,7 +408,10 @@ class Result:
         why = self.system.why_not_applicable()
         if why is not None:
             return [f"not applicable: {why}"]
-        return [*self.stats.summary(), *unreached_lines(self.unreached)]
+        return [*self.stats.summary(), *self.audit_lines(), *unreached_lines(self.unreached)]
+
+    def audit_lines(self) -> list[str]:
+        return [] if self.audit is None else self.audit.lines()
 
     def __repr__(self) -> str:
         table = format_table(COLUMNS, self.rows())

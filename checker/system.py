@@ -30,6 +30,9 @@ from .verdicts.verdict import Exploration, Verdict
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
 
+    from .audit.lockstep import Claims, Lockstep
+    from .engines.memoized.engine import MemoizedSearch
+
 T = TypeVar("T")
 
 # Every JSON result has all of these keys; those that do not apply to its input are null.
@@ -245,6 +248,15 @@ class ModelBuilder(ABC):
     def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
         """Yield the code and the faults that a complete search did not exercise."""
         return iter(())
+
+    @abstractmethod
+    def lockstep(
+        self, model: Model, search: MemoizedSearch | None, claims: Claims
+    ) -> Lockstep | None:
+        """Return what audits a search of `model`, or None if there is nothing to compare.
+
+        `search` has the memo tables that were filled in this process, if any.
+        """
 
     def measures(self) -> tuple[Measure, ...]:
         """Return the state metrics that a guided search maximizes."""

@@ -40,7 +40,7 @@ that handler. `receive`, `link_up`, `link_down` and `opened` may also take `conn
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
@@ -90,6 +90,7 @@ from .values.snapshot import Digested, Snapshot, is_snapshot, node_class, unpack
 
 N = TypeVar("N")
 Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close | ResetTimer]
+Runner: TypeAlias = Callable[[HandlerCall, Any, SendOrder], Iterable[Outcome]]
 Answer: TypeAlias = N | tuple[N, Sends] | None
 
 
@@ -134,6 +135,7 @@ class NodeState:
         known: Collection[str] | None = None,
         order: SendOrder = FIFO,
         connection: int = 0,
+        run: Runner | None = None,
     ) -> tuple[tuple[NodeState, Any], ...]:
         """Call the handler for `event` and return each outcome as (next state, sends).
 
@@ -143,6 +145,7 @@ class NodeState:
 
         `order` says which orders of sends the network can tell apart. `connection` is passed to a
         handler that asks for it. Sends to unlinked peers are passed to `returned` within this call.
+        `run` replaces `node_outcomes` as the way to call a handler.
         """
         where = HandlerCall(me, event, arguments, connection)
         before = self.node
@@ -158,7 +161,7 @@ class NodeState:
         # Sends to unlinked peers call `returned` one by one, so their mutual order is observable.
         if known is not None and len(known) != len(links) and method_of(before, "returned"):
             order = SendOrder(order.is_fifo, {*order.observed, *({*known} - links)})
-        for node, sends in node_outcomes(where, before, order):
+        for node, sends in (run or node_outcomes)(where, before, order):
             if type(node) is not type(before):
                 kind = type(before).__name__
                 raise ModelError(f"{where} returned {node!r}; expected a {kind} or ({kind}, sends)")
@@ -172,7 +175,7 @@ class NodeState:
             after = self if node is before else NodeState(node, links, self.up)
             for send in sends:
                 if isinstance(send, tuple) and send[0] not in links:
-                    outcomes += after.with_returns(where, sends, known, order)
+                    outcomes += after.with_returns(where, sends, known, order, run)
                     break
             else:
                 outcomes.append((after, sends))
@@ -183,7 +186,12 @@ class NodeState:
         return tuple(outcomes)
 
     def with_returns(
-        self, where: HandlerCall, sends: Sends, known: Collection[str] | None, order: SendOrder
+        self,
+        where: HandlerCall,
+        sends: Sends,
+        known: Collection[str] | None,
+        order: SendOrder,
+        run: Runner | None,
     ) -> list[tuple[NodeState, tuple[Any, ...]]]:
         """Pass the sends to unlinked peers to `returned`, and return each (state, other sends).
 
@@ -207,7 +215,7 @@ class NodeState:
                     (after, (*sent, *resent))
                     for state, sent in branches
                     for after, resent in state.react(
-                        me, "returned", *send, known=known, order=order
+                        me, "returned", *send, known=known, order=order, run=run
                     )
                 ]
         return branches

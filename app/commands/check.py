@@ -53,12 +53,13 @@ SINGLE_MODEL_OPTIONS = (
     "first",
     "given",
     "strict",
+    "audit",
 )
 HELP_SECTIONS = {
     "Model": "--set --property --world --losses --strict",
     "Output": "--tell --open --traces --json --counts --help",
     "Search limits": "--first --max-states --max-depth --max-memory --checkpoint --resume",
-    "Engine": "--engine --workers --no-reduction --fingerprint-bits --debug",
+    "Engine": "--engine --workers --no-reduction --fingerprint-bits --audit --debug",
     "Published protocols (TOML scenarios only)": (
         "--protocol --readings --reading --in-flight --bounce --client-links --radio --notice"
         " --repeats --periods --mutant --cost"
@@ -152,6 +153,12 @@ class CheckCommand(click.Command):
     "--strict",
     is_flag=True,
     help="Exit 3 instead of 0 if a result is vacuous, or a warning says that it may be wrong.",
+)
+@click.option(
+    "--audit",
+    type=click.IntRange(0),
+    metavar="STEPS",
+    help="Test a `holds` with this many steps on live objects; 0: none. Default: by model size.",
 )
 @trace_options
 @click.option(
@@ -268,6 +275,7 @@ def to_engine_options(options: CheckOptions) -> EngineOptions:
         partitions=options["partitions"],
         debug=options["debug"],
         strict=options["strict"],
+        audit=options["audit"],
         warn_only=True,
     )
     engine_options.validate(options["engine"])

@@ -42,6 +42,7 @@ class EngineChoice:
     debug: bool | None = None
     reduce: bool = True
     strict: bool | None = None
+    audit: int | None = None
 
 
 def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
@@ -79,8 +80,8 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     if engine == "search":
-        for name, value in (("max_states", choice.max_states), ("strict", choice.strict)):
-            if value:
+        for name in ("max_states", "strict", "audit"):
+            if getattr(choice, name):
                 warn(f"roamcheck: {name} has no effect with engine='search'", stacklevel=2)
         examples = defaults.roamcheck_examples or SamplingOptions().examples
         return api.search(system, examples=examples, seed=defaults.roamcheck_seed or 0)
@@ -93,7 +94,12 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     )
     strict = defaults.roamcheck_strict if choice.strict is None else choice.strict
     options = EngineOptions(
-        max_states=max_states, reduce=choice.reduce, debug=debug, strict=strict, warn_only=True
+        max_states=max_states,
+        reduce=choice.reduce,
+        debug=debug,
+        strict=strict,
+        audit=choice.audit,
+        warn_only=True,
     )
     return check_system(system, engine, options)
 

@@ -97,7 +97,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker, and make the trace folder absolute before xdist workers start."""
     text = (
         "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
-        " world, assumptions, losses, repeats, properties, strict,"
+        " world, assumptions, losses, repeats, properties, strict, audit,"
     )
     config.addinivalue_line(
         "markers", f"roamcheck(...): {text} holds, violated, within, engine, max_states, debug"

@@ -143,6 +143,8 @@ class PythonPhase:
             self.growth, self.reduce, self.discovered = learned["hand-over"]
             return None
         search = self.search = resume_or_start(model, *self.limits)
+        if model.hints.keep_tables is not None:
+            model.hints.keep_tables(search)
         trial = ReductionTrial(handover, observe)
         self.schedule(search, trial, handover)
         result = search.explore(observe)

@@ -10,8 +10,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from random import Random
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from roamcheck.checker.audit.lockstep import SEED, Claims, Lockstep
+from roamcheck.checker.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.audit.networks import NetworkExecutor
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
@@ -259,6 +266,26 @@ class NetworkBuilder(ModelBuilder):
         yield from gaps.handlers()
         yield from gaps.faults()
         yield from missed_lines(self.handler_functions, self.recorder)
+
+    def executor(self, rng: Random) -> NetworkExecutor:
+        """Return an executor on live objects, whose states have the slots of the latest model."""
+        assert self.compiler is not None
+        lowering = self.lowering
+        return NetworkExecutor(
+            self.system.network,
+            rng,
+            branch_limits=self.compiler.branch_limits,
+            has_dialling=self.compiler.policy.has_dialling,
+            classes=None if lowering is None else lowering.nodes,
+            trusts_properties=lowering is None or lowering.views.shares_copies,
+        )
+
+    def lockstep(self, model: Model, search: MemoizedSearch | None, claims: Claims) -> Lockstep:
+        assert self.compiler is not None
+        # New tables are still filled from the search's frozen nodes and memoized handler calls.
+        tables = MemoTables(model) if search is None else search
+        memos = PredicateMemos(tables.values) if search is None else search.predicates
+        return NetworkLockstep(self.executor(Random(SEED)), tables, memos, claims, self.compiler)
 
     def library_hashes(self) -> dict[str, str]:
         """Return a hash of each installed package that the class nodes use, by name."""

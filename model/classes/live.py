@@ -6,8 +6,8 @@ generator for example, a new object is built by running the recorded inputs agai
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import nullcontext, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.class_node import (
@@ -19,7 +19,7 @@ from roamcheck.nodes.class_node import (
     run_handler,
     run_query,
 )
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.freezing import Form, freeze
@@ -68,6 +68,7 @@ class LiveCall(Effects):
         self.node = live.node  # passed to stubs
         # Makes an immutable copy of each message that the handler sends.
         self.packer = live.definition.packer
+        self.observes_send_order = live.observes_send_order
         self.chooser = chooser
         self.script: list[int] = []
 
@@ -93,6 +94,8 @@ class LiveNode:
     `history` has the inputs so far, from which the node can be rebuilt. It becomes None after
     MAX_RECORDED_INPUTS of them.
     """
+
+    observes_send_order = False  # if so, `broadcast` does not sort a set of names
 
     def __init__(self, definition: NodeDefinition, uses_stubs: bool) -> None:
         self.definition = definition
@@ -141,6 +144,8 @@ class LiveNode:
                 if call.event in CONSTRUCTION:
                     # `sets={}` gives ordinary sets: only the checker explores iteration orders.
                     args, keywords = packer.for_handler(self.definition.arguments, sets={})
+                    if type(self.node) is not self.definition.kind:  # undo a change of class
+                        self.node.__class__ = self.definition.kind
                     initialize(effects, self.node, args, dict(keywords))
                     return True
                 arguments = [packer.for_handler(value, sets={}) for value in call.arguments]
@@ -190,3 +195,14 @@ class LiveNode:
         self.node = allocate(self.definition.kind)
         for entry in reversed(inputs):
             self.handle(entry.call, lambda _: next(choices))
+
+
+@contextmanager
+def reporting_failures(call: HandlerCall) -> Iterator[None]:
+    """Turn an exception in user code into a HandlerError."""
+    try:
+        yield
+    except (ModelError, MemoryError):
+        raise
+    except (Exception, SystemExit) as error:
+        raise HandlerError(call, error) from error

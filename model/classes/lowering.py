@@ -26,6 +26,7 @@ from roamcheck.nodes.guards.validation import node_class_findings, node_findings
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import MAX_PERMUTED
+from roamcheck.nodes.values.snapshot import ObjectLayer
 
 from .arguments import SharedArguments
 from .calls import NodeDefinition
@@ -255,7 +256,7 @@ class Lowering:
                 )
 
 
-def pack_moves(entry: Any, views: Views) -> Any:
+def pack_moves(entry: Any, views: ObjectLayer) -> Any:
     """Return a move, or nested lists of moves, with each `Tell` message made immutable."""
     if isinstance(entry, list | tuple):
         return [pack_moves(part, views) for part in entry]

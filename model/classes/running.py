@@ -7,24 +7,23 @@ the newest state is the one in use, and nothing is undone. Using an older one re
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property
+from itertools import islice
 from typing import Any
 
 from roamcheck.model.network import Network
-from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot, RandomSource
+from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot, RandomScripts, RandomSource
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.freezing import digest
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.nodes.values.snapshot import unpack
 
-from .calls import MAX_RUNS, NodeDefinition, Script
-from .live import LiveNode
+from .calls import MAX_RUNS, NodeDefinition
+from .live import Chooser, LiveNode, reporting_failures
 from .lowering import ClassNodes, pack_moves
 from .table import node_paths
 from .views import Views
@@ -129,43 +128,25 @@ class RunningState(UnbuiltNode):
 
         Two results make no progress: deferring (LATER), and an *idle* timeout, which leaves the
         node as it is and at most resets its own timer. After either, other choices are tried, up to
-        MAX_RUNS times. `untried` has the sequences of option indices that remain.
+        MAX_RUNS times.
         """
-        untried: list[Script] = [()]
-        for _ in range(MAX_RUNS):
-            outcome = self.attempt(call, untried)
+        scripts = RandomScripts(self.live.rng)
+        for _ in islice(scripts.runs(), MAX_RUNS):
+            outcome = self.attempt(call, scripts.choose)
             is_idle = call.event == "timeout" and outcome in (
                 (self, ()),
                 (self, (ResetTimer(*call.arguments),)),
             )
-            if not untried or (outcome is not None and not is_idle):
+            if outcome is not None and not is_idle:
                 break
         if is_idle:  # the caller keeps this state, but ignored attributes may have changed
             self.rewind_point = self.live.rewind_point()
             self.live.state = self
         return [] if outcome is None else [outcome]
 
-    def attempt(self, call: HandlerCall, untried: list[Script]) -> Outcome | None:
-        """Run a handler once from this state. Return (next state, sends), or None if it defers.
-
-        A script is a sequence of option indices for the handler's choices. One is removed from
-        `untried` at random and followed. Later choices are random, and a script for each option
-        that they pass over is added to `untried`.
-        """
+    def attempt(self, call: HandlerCall, choose: Chooser) -> Outcome | None:
+        """Run a handler once from this state. Return (next state, sends), or None if it defers."""
         live = self.live
-        taken: list[int] = []
-        script = untried.pop(live.rng.randrange(len(untried)))
-
-        def choose(options: Sequence[Any]) -> int:
-            """Follow the script; beyond it, draw an option and remember the others as untried."""
-            if len(taken) < len(script):
-                index = script[len(taken)] % len(options)
-            else:
-                index = live.rng.randrange(len(options))
-                untried.extend((*taken, other) for other in range(len(options)) if other != index)
-            taken.append(index)
-            return index
-
         self.restore()
         live.state = None  # if the call defers or raises, the next `restore` rewinds
         live.last_call = call
@@ -185,14 +166,3 @@ class RunningState(UnbuiltNode):
         self.restore()
         with reporting_failures(HandlerCall(self.definition.name, name)):
             return self.live.query(name)
-
-
-@contextmanager
-def reporting_failures(call: HandlerCall) -> Iterator[None]:
-    """Turn an exception in user code into a HandlerError."""
-    try:
-        yield
-    except (ModelError, MemoryError):
-        raise
-    except (Exception, SystemExit) as error:
-        raise HandlerError(call, error) from error

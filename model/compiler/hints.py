@@ -40,6 +40,8 @@ class ReductionHints:
     learned: dict[Any, Any] | None = None
     symmetry: Any = None  # a `checker.engines.symmetry.canonical.Symmetry`; engines must use it
     findings: Any = None  # a `checker.verdicts.findings.Findings`, where engines record paths
+    # Receives the memo tables of a search in Python, so that the audit can test them.
+    keep_tables: Callable[[Any], object] | None = None
 
 
 NO_HINTS = ReductionHints()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from typing import Any, Protocol
 
@@ -19,6 +19,40 @@ class RandomSource(Protocol):
     def randrange(self, stop: int, /) -> int: ...
     def choice(self, options: Sequence[Any], /) -> Any: ...
     def sample(self, options: Sequence[Any], count: int, /) -> list[Any]: ...
+
+
+class RandomScripts:
+    """Runs code that makes choices again and again, each time with other choices, in random order.
+
+    A *script* is a sequence of option indices. A run follows one, and draws its later choices. Each
+    option that those pass over becomes a new script.
+    """
+
+    def __init__(self, rng: RandomSource) -> None:
+        self.rng = rng
+        self.untried: list[tuple[int, ...]] = []
+        self.script: tuple[int, ...] = ()
+        self.taken: list[int] = []
+
+    def runs(self) -> Iterator[None]:
+        """Yield before each run, until every sequence of choices has been tried."""
+        untried: list[tuple[int, ...]] = [()]
+        while untried:
+            self.script = untried.pop(self.rng.randrange(len(untried)))
+            self.untried = untried
+            self.taken = []
+            yield
+
+    def choose(self, options: Sequence[Any]) -> int:
+        """Return the index of the option that the current run takes."""
+        taken = self.taken
+        if len(taken) < len(self.script):
+            index = self.script[len(taken)] % len(options)
+        else:
+            index = self.rng.randrange(len(options))
+            self.untried += [(*taken, other) for other in range(len(options)) if other != index]
+        taken.append(index)
+        return index
 
 
 class LiveSnapshot(Snapshot):

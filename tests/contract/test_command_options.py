@@ -39,7 +39,7 @@ VALUES = examples(f"""
     --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
-    --timeout 0.000001 --strict --stubs --secret-file SECRET
+    --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -97,7 +97,7 @@ FORMS = [
         "check MODEL",
         refused=f"enumerate periods {BOUNDS}",
         warned="at-most yes",
-        reaches={ENGINE: TUNING, SPARK_ENGINE: SPARK, f"{CHECKER}.check.Check": "strict"},
+        reaches={ENGINE: TUNING, SPARK_ENGINE: SPARK, f"{CHECKER}.check.Check": "strict audit"},
         needs={"--checkpoint saved": "resume", "--json -": "engine"},
         scenario={
             "needs": {
@@ -113,7 +113,7 @@ FORMS = [
         f"check {ENUMERATE}",
         required="enumerate",
         refused=f"engine checkpoint resume max-memory debug counts cost first set periods"
-        f" strict {SPARK}",
+        f" strict audit {SPARK}",
         warned="tell open",
         reaches={
             **ENUMERATOR,

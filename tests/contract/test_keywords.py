@@ -46,6 +46,7 @@ VALUES = {
     "partitions": 3,
     "debug": True,
     "strict": True,
+    "audit": 9,
     "strategy": "random",
     "examples": 7,
     "steps": 2,
@@ -80,6 +81,7 @@ REACHES = {
     ("progress", "search"): SAMPLER,
     "checkpoint": ENGINE,
     "strict": "roamcheck.checker.check.Check",
+    "audit": "roamcheck.checker.check.Check",
     "resume": "roamcheck.checker.engines.compiled.storage.checkpoint.Checkpoint",
     "seconds": SAMPLER,
     "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
@@ -163,7 +165,7 @@ def test_pytest_fixture_refuses_unsupported_keyword_arguments(roamcheck, kind):
             roamcheck(MODELS[kind], **{name: VALUES[name]})
 
 
-@pytest.mark.parametrize("name", ["max_states", "debug", "strict"])
+@pytest.mark.parametrize("name", ["max_states", "debug", "strict", "audit"])
 def test_pytest_fixture_warns_about_keywords_that_random_search_ignores(item, kind, name):
     claim = fixture.Checker(item)(MODELS[kind], engine="search", **{name: VALUES[name]})
     with pytest.warns(UserWarning, match=f"{name} has no effect"):

@@ -1,0 +1,93 @@
+"""Execute a model one random step at a time, with no tables and no reduction."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from random import Random
+
+from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, Step, fire
+
+
+class Unrepeatable(Exception):
+    """The execution cannot go on, for example because a node's inputs led elsewhere this time."""
+
+
+class Executor:
+    """Calls `fire` and the properties on whole states. Steps are indices into `model.steps`.
+
+    This class serves models whose states are plain values. `NetworkExecutor` adds live objects.
+    Any state that it has returned may be used again, and the user's exceptions propagate.
+    """
+
+    has_live_objects = False
+
+    def __init__(self, model: Model, rng: Random) -> None:
+        self.model = model
+        self.rng = rng
+        self.properties = {prop.name: prop for prop in model.properties}
+
+    def start(self) -> State:
+        """Return a random initial state."""
+        return self.rng.choice(self.model.initial_states)
+
+    def candidates(self, state: State) -> list[int]:
+        """Return all enabled steps, and those of which only `successors` can tell."""
+        return [
+            index
+            for index, step in enumerate(self.model.steps)
+            if step.footprint.takes is None or state[step.footprint.takes]
+        ]
+
+    def successors(self, state: State, index: int) -> Iterator[State]:
+        """Yield a step's outcomes in random order, each computed on demand."""
+        after = fire(self.model, self.model.steps[index], state)
+        if not isinstance(after, Disabled):
+            yield after
+
+    def take(self, state: State, index: int) -> State | None:
+        """Return a random outcome of a step, or None if it is disabled."""
+        return next(self.successors(state, index), None)
+
+    def advance(self, state: State) -> tuple[int, State] | None:
+        """Take a random step that stays within the bounds. Return None if there is none."""
+        candidates = self.candidates(state)
+        self.rng.shuffle(candidates)
+        for index in candidates:
+            after = self.take(state, index)
+            if after is not None and self.is_within_bounds(after):
+                return index, after
+        return None
+
+    def is_within_bounds(self, state: State) -> bool:
+        return self.model.satisfies_constraints(state)
+
+    def is_quiescent(self, state: State) -> bool:
+        return self.model.quiescent(state)
+
+    def is_flagged(self, name: str, state: State) -> bool:
+        """Return whether a property's predicate fails here: a violation, or a goal that is met."""
+        return any(
+            predicate.check(tuple([state[slot] for slot in predicate.reads])) is not None
+            for predicate in self.properties[name].predicates
+        )
+
+    def applies(self, prop: Property, state: State) -> bool:
+        """Return whether this state alone can violate a property."""
+        if prop.kind is PropertyKind.RUN:
+            is_spent = self.model.spent(tuple([state[slot] for slot in self.model.budget]))
+            return is_spent and self.is_quiescent(state)
+        if prop.kind is PropertyKind.QUIESCENT:
+            return self.is_quiescent(state)
+        return prop.kind is PropertyKind.EVERY_STATE
+
+    def violates(self, name: str, state: State) -> bool:
+        """Return whether a state violates a safety property."""
+        return self.applies(self.properties[name], state) and self.is_flagged(name, state)
+
+    def action_of(self, step: Step) -> object:
+        """Return a key that a step shares with its counterparts in the search's model."""
+        return step.action, step.arguments
+
+    def describer(self, index: int | None) -> Callable[[], str]:
+        """Return a function that gives the text of the step just taken; None stands for `start`."""
+        return lambda: "start" if index is None else str(self.model.steps[index])

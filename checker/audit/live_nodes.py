@@ -1,0 +1,185 @@
+"""Class nodes as objects that live through a whole execution, and are never frozen.
+
+Steps treat states as values, and may call a handler only to find that it defers. So a `LiveState`
+is a position in the history of one object. While an execution moves forward, the object is always
+at the position that is asked for. To go back, a new object is given the same inputs again, which
+works for generators and C objects too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import cached_property
+from itertools import count
+from typing import Any
+
+from roamcheck.model.classes.live import Chooser, InputLog, LiveNode, reporting_failures
+from roamcheck.model.classes.lowering import ClassNodes, pack_moves
+from roamcheck.model.classes.packets import Packer, is_atomic
+from roamcheck.model.network import Network
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.outcomes import HandlerCall, Outcome
+from roamcheck.nodes.values.references import References
+from roamcheck.nodes.values.snapshot import ObjectLayer, Snapshot, unpack
+
+from .executor import Unrepeatable
+from .structure import Comparison, Difference
+
+SERIALS = count()
+
+
+class Wire(Packer):
+    """Serializes messages when they are sent, as a real network does.
+
+    That is the one use of the freezer here, so each copy is compared with its original. `damage` is
+    the first difference.
+    """
+
+    def __init__(self, references: References) -> None:
+        super().__init__(references)
+        self.damage: Difference | None = None
+        self.is_muted = False  # while inputs are repeated, whose sends are discarded
+
+    def pack(self, message: Any, noun: str = "message") -> Any:
+        if self.is_muted or is_atomic(message):
+            return message
+        packed = super().pack(message, noun)
+        if packed is not message:
+            self.record(noun, message, packed)
+        return packed
+
+    def record(self, noun: str, original: Any, packed: Any) -> None:
+        self.damage = self.damage or Comparison().difference(noun, original, unpack(packed))
+
+
+class LiveObjects(ObjectLayer):
+    """What the live nodes of one executor share. `choose` resolves their choices."""
+
+    def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
+        self.classes = classes
+        self.wire = Wire(classes.references)
+        self.choose = choose
+        self.on_rebuild: Callable[[LiveState], object] | None = None
+        self.lent: list[LiveState] = []  # to the property that is being evaluated
+
+    def launch_all(self) -> Network:
+        """Return the network with a live object in place of each blueprint."""
+        network = self.classes.network
+        initial = [
+            {name: self.launch(name, node) for name, node in nodes.items()}
+            for nodes in network.initial_nodes()
+        ]
+        return replace(
+            network,
+            nodes=initial,
+            moves=pack_moves(network.moves, self),
+            may=pack_moves(network.may, self),
+        )
+
+    def launch(self, name: str, node: Any) -> Any:
+        if not isinstance(node, Blueprint):
+            return node
+        definition = self.classes.define(name, node)._replace(packer=self.wire)
+        arguments = node.args, tuple(node.kwargs.items())
+        self.wire.record(f"the arguments of {name}", arguments, definition.arguments)
+        with reporting_failures(HandlerCall(name, "__init__")):
+            live = LiveNode(definition, uses_stubs=True)
+        live.observes_send_order = definition.observes_send_order
+        return LiveState(self, live)
+
+    def pack(self, message: Any) -> Any:
+        return self.wire.pack(message)
+
+    def view(self, node: Any) -> Any:
+        """Return the real object of a node, for a property."""
+        if type(node) is not LiveState:
+            return node
+        self.lent.append(node)
+        return node.restore()
+
+    def take_back(self, may_be_changed: bool) -> None:
+        """End the evaluation of a property."""
+        if may_be_changed:
+            for state in self.lent:
+                state.spoil()
+        self.lent.clear()
+
+
+class LiveState(Snapshot):
+    """A live node after the inputs in `history`. No two of these are equal."""
+
+    def __init__(self, objects: LiveObjects, live: LiveNode) -> None:
+        assert live.history is not None, "an execution is longer than a node's history"
+        self.objects = objects
+        self.live = live
+        self.history: InputLog = live.history
+        self.kind = type(live.node)
+        self.name = live.definition.name
+        self.digest = f"live {next(SERIALS)}"
+
+    def __repr__(self) -> str:
+        return f"<{self.name} after {self.history.length} inputs>"
+
+    def restore(self) -> Any:
+        """Return the real object, in this state. Raises Unrepeatable."""
+        if self.live.history is not self.history:
+            self.rebuild()
+        return self.live.node
+
+    def rebuild(self) -> None:
+        wire = self.objects.wire
+        wire.is_muted = True
+        try:
+            self.live.rerun(self.history)
+        except Exception as error:
+            self.spoil()
+            raise Unrepeatable from error
+        finally:
+            wire.is_muted = False
+        self.live.history = self.history
+        if self.objects.on_rebuild is not None:
+            self.objects.on_rebuild(self)
+
+    def spoil(self) -> None:
+        """Record that the object may have left this state."""
+        self.live.history = None
+
+    def outcomes(self, call: HandlerCall) -> list[Outcome]:
+        """Call a handler once. Return its outcome, or [] if it defers."""
+        self.restore()
+        effects = None
+        try:
+            with reporting_failures(call):
+                effects = self.live.handle(call, self.objects.choose)
+        finally:
+            if effects is None:
+                self.spoil()
+        if effects is None:
+            return []
+        return [(LiveState(self.objects, self.live), tuple(effects.sends))]
+
+    @cached_property
+    def running_timers(self) -> Mapping[str, Any]:
+        return dict(self.query("timers"))
+
+    @cached_property
+    def listed_actions(self) -> tuple[Any, ...]:
+        return tuple(self.query("actions"))
+
+    def timers(self) -> Mapping[str, Any]:
+        return self.running_timers
+
+    def actions(self) -> tuple[Any, ...]:
+        return self.listed_actions
+
+    def query(self, name: str) -> list[Any]:
+        self.restore()
+        with reporting_failures(HandlerCall(self.name, name)):
+            return self.live.query(name)
+
+    def paths(self) -> Mapping[str, str]:
+        return {name: repr(value) for name, value in vars(self.restore()).items()}
+
+    def constructor_arguments(self) -> Any:
+        return unpack(self.live.definition.arguments)

@@ -1,0 +1,280 @@
+"""Execute a network on live objects.
+
+The network is compiled once more, by a compiler that calls handlers directly. Its model has the
+slots of the search's model, but one step per action: `RandomScripts` picks the outcome, so that a
+step normally calls a handler once, and no object has to go back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from random import Random
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.model.compiler.bounds import StateConstraints
+from roamcheck.model.compiler.channels import sort_key
+from roamcheck.model.compiler.execution import Outcome
+from roamcheck.model.compiler.faults.registry import FAULTS
+from roamcheck.model.compiler.faults.timer_resets import TimerResets
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.properties import declared_properties
+from roamcheck.model.compiler.steps import (
+    DISTINCT_MESSAGES,
+    Act,
+    Arguments,
+    BranchLimits,
+    SlotValues,
+    StepFactory,
+)
+from roamcheck.model.interface import (
+    Disabled,
+    Guard,
+    Model,
+    Property,
+    State,
+    Step,
+    StepKind,
+    Value,
+    fire,
+)
+from roamcheck.model.network import Network
+from roamcheck.model.runtime.live import RandomScripts
+from roamcheck.nodes.handlers import call_handler
+from roamcheck.nodes.interface import NodeState, method_of
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.sends import SendOrder
+from roamcheck.nodes.values.identity import ExactTuple, is_same
+from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, unpack
+
+from .executor import Executor, Unrepeatable
+from .properties import DirectProperty
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import ClassNodes
+
+    from .live_nodes import LiveObjects
+
+MAX_STARTS = 100  # attempts to start one execution
+TIMEOUTS = ("timeout", "timeout too early")
+
+
+class OneOutcomeFactory(StepFactory):
+    """Creates one step for each action, which takes the outcome that the script picks."""
+
+    layout: LiveCompiler
+
+    def make_steps(
+        self, action: str, arguments: Arguments, kind: StepKind, act: Act, *rest: Any, **more: Any
+    ) -> Iterator[Step]:
+        layout = self.layout
+        node = dict(arguments).get("node")
+        triggers: Callable[[Any], Iterable[Any]] | None = None
+        if node is not None and action in (*TIMEOUTS, "act"):
+            triggers = layout.actions if action == "act" else layout.timers
+
+        def act_once(slots: SlotValues, message: Any) -> Sequence[Outcome | Disabled]:
+            options = [] if triggers is None or node is None else [*triggers(slots[node])]
+            layout.trigger = layout.pick_one(options)
+            return layout.pick_one([*act(slots, message)])
+
+        return super().make_steps(action, arguments, kind, act_once, *rest, **more)
+
+
+class LiveCompiler(NetworkCompiler):
+    """Builds steps that call handlers as plain Python does: no guard, memo or set order."""
+
+    # Its bits only tell fairness classes apart, and need nodes that can be compared.
+    fault_types = tuple(kind for kind in FAULTS if kind is not TimerResets)
+
+    def __init__(
+        self,
+        net: Network,
+        branch_limits: BranchLimits,
+        has_dialling: bool,
+        objects: ObjectLayer,
+        scripts: RandomScripts,
+    ) -> None:
+        super().__init__(net, branch_limits, has_dialling, objects)
+        self.scripts = scripts
+        self.trigger: Sequence[Any] = ()  # the one timer or action that the current step may use
+        self.calls: list[HandlerCall] = []  # of the current step
+        limits = {DISTINCT_MESSAGES: branch_limits.get(DISTINCT_MESSAGES, 1)}
+        self.factory = OneOutcomeFactory(self, limits, keeps_delivered=self.keeps_delivered)
+
+    def pick_one(self, options: Sequence[Any]) -> Sequence[Any]:
+        """Return a list of the option that the script picks; empty if there is none."""
+        return options if len(options) < 2 else [options[self.scripts.choose(options)]]
+
+    def react(
+        self, node_name: str, state: NodeState, event: str, *arguments: Any, connection: int = 0
+    ) -> tuple[tuple[NodeState, Any], ...]:
+        # The step tries each timer or action in turn. All but the chosen one count as deferred.
+        if event in ("timeout", "act") and not is_same(arguments[0], self.trigger[0]):
+            return ()
+        return state.with_clocks().react(
+            node_name,
+            event,
+            *arguments,
+            known=self.possible_peers[node_name],
+            connection=connection,
+            run=self.call_directly,
+        )
+
+    def call_directly(self, call: HandlerCall, node: Any, order: SendOrder) -> Sequence[Any]:
+        """Call a handler once, and return one of its outcomes."""
+        self.calls.append(call)
+        if is_snapshot(node):
+            return node.outcomes(call)
+        handler = call.bind(getattr(node, call.event))
+        return self.pick_one(call_handler(call, handler, (*map(unpack, call.arguments),), node))
+
+    def timers(self, state: Any) -> Mapping[str, float]:
+        if not state.up or method_of(state.node, "timers") is None:
+            return {}
+        return dict(sorted(state.node.timers().items()))
+
+    def actions(self, state: Any) -> tuple[Any, ...]:
+        if not state.up or method_of(state.node, "act") is None:
+            return ()
+        # Sorted, so that a seed means the same under every hash seed.
+        return tuple(sorted(state.node.actions(), key=sort_key))
+
+    def initial_states(self) -> Iterator[tuple[Value, ...]]:
+        """Yield nothing, since each execution calls `start` itself."""
+        return iter(())
+
+
+class NetworkExecutor(Executor):
+    """Executes a network on objects that are never frozen, and calls its properties on them.
+
+    `branch_limits` and `has_dialling` select the slots, as for `NetworkCompiler`. `classes` is None
+    if all nodes are frozen. Unless `trusts_properties`, a node is built anew after a property has
+    seen it, since a property may change its arguments.
+    """
+
+    has_live_objects = True
+
+    def __init__(
+        self,
+        network: Network,
+        rng: Random,
+        branch_limits: BranchLimits,
+        has_dialling: bool,
+        classes: ClassNodes | None,
+        trusts_properties: bool,
+    ) -> None:
+        self.scripts = RandomScripts(rng)
+        self.trusts_properties = trusts_properties
+        self.objects: LiveObjects | None = None
+        if classes is not None:
+            from .live_nodes import LiveObjects  # slow to import
+
+            self.objects = LiveObjects(classes, self.scripts.choose)
+            network = self.objects.launch_all()
+        layout = self.layout = LiveCompiler(
+            network, branch_limits, has_dialling, self.objects or NO_OBJECTS, self.scripts
+        )
+        declared = {name: entry for name, entry in declared_properties(network) if entry[1]}
+        self.direct = {
+            name: DirectProperty(layout, kind, *funcs) for name, (kind, funcs) in declared.items()
+        }
+        self.within = network.within and DirectProperty(layout, None, network.within)
+        bounds = StateConstraints()
+        for fault in layout.faults:
+            fault.add_bounds(bounds)
+        model = replace(
+            layout.model(),
+            properties=tuple(Property(name, kind, ()) for name, (kind, _) in declared.items()),
+            constraints=tuple(bounds.predicates),
+        )
+        super().__init__(model, rng)
+        self.unstarted = [*layout.states_before_start()]
+        self.conditions = [*map(partial(condition_of, model), model.steps)]
+
+    def start(self) -> State:
+        """Start new objects in a random order."""
+        layout = self.layout
+        # An `at_once` receiver may defer a message from `start`, in some orders or choices only.
+        for _ in range(MAX_STARTS):
+            slots = self.rng.choice(self.unstarted)
+            order = self.rng.sample([*layout.nodes], len(layout.nodes))
+            for _ in self.scripts.runs():
+                layout.calls = []
+                for branch in layout.begin_step(slots).start(order):
+                    return ExactTuple(layout.started_state(branch))
+        raise Unrepeatable
+
+    def candidates(self, state: State) -> list[int]:
+        return [
+            index
+            for index, (slot, is_met) in enumerate(self.conditions)
+            if is_met is None or is_met(state[slot])
+        ]
+
+    def successors(self, state: State, index: int) -> Iterator[State]:
+        step = self.model.steps[index]
+        if step.guards:
+            if self.is_held_back(step, state):
+                return
+            step = replace(step, guards=())
+        for _ in self.scripts.runs():
+            self.layout.calls = []
+            after = fire(self.model, step, state)
+            if not isinstance(after, Disabled):
+                yield after
+
+    def is_held_back(self, step: Step, state: State) -> bool:
+        """Return whether a guard fails. Guards call handlers, so every choice has to be tried."""
+
+        def fails(guard: Guard) -> bool:
+            values = tuple([state[slot] for slot in guard.predicate.reads])
+            return any(guard.predicate.check(values) for _ in self.scripts.runs())
+
+        return any(guard.applies(state[guard.slot]) and fails(guard) for guard in step.guards)
+
+    def is_quiescent(self, state: State) -> bool:
+        """Return whether no node can do anything. Any call of a class node counts as activity."""
+        steps = self.model.steps
+        return not any(
+            self.is_held_back(steps[index], state)
+            or any(after != state for after in self.successors(state, index))
+            for index in self.candidates(state)
+            if steps[index].kind.is_node_step
+        )
+
+    def is_within_bounds(self, state: State) -> bool:
+        is_inside = super().is_within_bounds(state)
+        return is_inside and not (self.within and self.evaluate(self.within, state))
+
+    def is_flagged(self, name: str, state: State) -> bool:
+        return self.evaluate(self.direct[name], state)
+
+    def evaluate(self, prop: DirectProperty, state: State) -> bool:
+        try:
+            return prop.is_flagged(state)
+        finally:
+            if self.objects is not None:
+                self.objects.take_back(may_be_changed=not self.trusts_properties)
+
+    def action_of(self, step: Step) -> object:
+        # "way" numbers the outcomes of an action.
+        return step.action, tuple(pair for pair in step.arguments if pair[0] != "way")
+
+    def describer(self, index: int | None) -> Callable[[], str]:
+        label = super().describer(index)
+        calls = self.layout.calls
+        return lambda: f"{label()}{': ' * bool(calls)}{'; '.join(map(str, calls))}"
+
+
+def condition_of(model: Model, step: Step) -> tuple[int, Callable[[Any], bool] | None]:
+    """Return a slot, and a quick test that its value must pass for the step to be enabled."""
+
+    def allows(function: Callable[[Any], object], value: Any) -> bool:
+        return not isinstance(function(value), Disabled)
+
+    if step.footprint.takes is not None:
+        return step.footprint.takes, bool
+    selector = model.hints.dynamic_footprints.get((step.action, step.arguments)) or step.cost
+    return (0, None) if selector is None else (selector[0], partial(allows, selector[1]))

@@ -19,7 +19,15 @@ from .outcomes import HandlerCall, Outcome, format_outcomes, parse_outcomes
 from .recording import traced
 from .sends import FIFO, SendOrder
 from .values.identity import SET, identity, is_copy, node_identity, referents
-from .values.set_order import MAX_ORDERS, SetView, convert_sets, node_view, order_error, try_orders
+from .values.set_order import (
+    MAX_ORDERS,
+    convert_sets,
+    node_view,
+    note_sampled,
+    order_error,
+    try_orders,
+)
+from .values.sets import CHOICE_SETS, PLAIN_SETS
 
 PARAMETERS: Final = {  # of each handler, after self
     "start": "",
@@ -148,7 +156,7 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
 def call_on_views(where: HandlerCall, node: Any) -> partial[list[Outcome]]:
     """Return the call with copies of its node and arguments whose set order can be chosen."""
     view = node_view(node)
-    arguments = tuple([convert_sets(argument, SetView) for argument in where.arguments])
+    arguments = tuple([convert_sets(argument, CHOICE_SETS) for argument in where.arguments])
     return partial(call_handler, where, where.bind(getattr(view, where.event)), arguments, view)
 
 
@@ -179,11 +187,16 @@ def outcomes_in_any_order(
         are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
         return are_reordered and agree(results, where.event in MAY_BRANCH)
 
-    results, is_complete = try_orders(call_on_views(where, node), is_broadcast)
+    def require_deterministic() -> None:
+        """Repeat the native call. A set that was built from a view may have another order."""
+        handler = where.bind(getattr(node, where.event))
+        require_repeatable(where, native, call_handler(where, handler, where.arguments, node))
+
+    results, is_complete, places = try_orders(call_on_views(where, node), is_broadcast)
     # No set order had to be chosen.
     if len(results) == 1:
-        if should_compare:
-            require_repeatable(where, native, results[0])
+        if should_compare and [*map(outcome_key, native)] != [*map(outcome_key, results[0])]:
+            require_deterministic()
         return native
     can_branch = where.event in MAY_BRANCH and is_complete
     if not can_branch and not agree([*results, native], is_strict=False):
@@ -192,6 +205,8 @@ def outcomes_in_any_order(
                 where, "but only start, receive, timeout and act may have alternatives"
             )
         raise order_error(where, f"which has more than {MAX_ORDERS} orders")
+    if not can_branch and not agree(results, is_strict=True):  # a visible order of sends
+        note_sampled(places)
     # An empty list of outcomes means LATER.
     if any(results) and not all(results):
         raise order_error(where, "which decides whether it returns LATER")
@@ -203,13 +218,13 @@ def outcomes_in_any_order(
             new = {key: outcome for key, outcome in found.items() if key not in known}
             known |= new
             merged += new.values()
-        # The native order is one of those tried, so a missing outcome means nondeterminism.
+        # The native order is one of those tried, so a missing outcome suggests nondeterminism.
         if not keyed(native, is_strict=False).keys() <= keyed(merged, is_strict=False).keys():
-            require_repeatable(where, native, merged)
+            require_deterministic()
     return [  # with plain frozensets in place of the views
         (
-            convert_sets(after, frozenset, is_node=type(after) is type(node)),
-            convert_sets(sends, frozenset),
+            convert_sets(after, PLAIN_SETS, is_node=type(after) is type(node)),
+            convert_sets(sends, PLAIN_SETS),
         )
         for after, sends in merged
     ]

@@ -22,7 +22,7 @@ from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
-from roamcheck.checker.verdicts.unreached import Unreached
+from roamcheck.checker.verdicts.unreached import Caveat, Unreached
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.cut_offs import CutOffs
@@ -254,7 +254,7 @@ class NetworkBuilder(ModelBuilder):
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         yield from self.system.symmetry_notes()
-        yield from self.guards.warnings()
+        yield from map(Caveat, self.guards.warnings())
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
 
     def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:

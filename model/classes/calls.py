@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from gc import get_referents
 from os.path import basename
 from traceback import clear_frames, walk_tb
@@ -36,7 +36,7 @@ from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import order_error
-from roamcheck.nodes.values.sets import SetOrders
+from roamcheck.nodes.values.sets import ScriptedOrders
 
 from .arguments import ArgumentGuard, data_watches
 from .packets import FrozenPacket, Packer, is_atomic, is_immutable
@@ -111,7 +111,7 @@ class ScriptedCall(Effects):
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
         # Turns each iteration over a set into calls of `pick_order`.
-        self.set_orders = SetOrders(self, self.pick_order, definition.guards.paused)
+        self.set_orders = ScriptedOrders(self.pick_order, self.sort_key, definition.guards.paused)
 
     def pack(self, message: Any) -> Any:
         """Return an immutable copy of a message or action. The guards do not watch the copying."""
@@ -207,7 +207,8 @@ class ScriptedCall(Effects):
                 )
             borrowed = self.watch_borrowed(call, arguments) if is_guarded else []
             with definition.stubs:
-                result = definition.guards.run(invoke, self.refuse) if is_guarded else invoke()
+                ordered = partial(self.set_orders.run, invoke)
+                result = definition.guards.run(ordered, self.refuse) if is_guarded else ordered()
             self.verify_borrowed(borrowed)
             if guard is not None:
                 guard.verify(definition.name, copies)

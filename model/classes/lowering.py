@@ -14,6 +14,7 @@ from functools import cached_property
 from typing import Any
 
 from roamcheck.model.compiler.guards import property_functions
+from roamcheck.model.compiler.set_warnings import observes_send_order, set_warnings
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
 from roamcheck.model.network import Network, Tell
 from roamcheck.nodes.analysis.origins import top_level
@@ -25,7 +26,7 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.values.references import References
-from roamcheck.nodes.values.sets import MAX_PERMUTED
+from roamcheck.nodes.values.set_order import sample_warning
 from roamcheck.nodes.values.snapshot import ObjectLayer
 
 from .arguments import SharedArguments
@@ -193,7 +194,7 @@ class Lowering:
         shares = self.nodes.shared_arguments.warning is not None
         guards = self.nodes.guards
         copies = (guards.copied_action is not None) + (guards.stale_cache is not None)
-        progress = len(guards.executed) + shares + copies, table.sampled_call is None
+        progress = len(guards.executed) + shares + copies, not table.sampled
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress
@@ -222,27 +223,18 @@ class Lowering:
         yield from self.nodes.guards.warnings()
         if warning := self.nodes.shared_arguments.warning:
             yield warning
-        if (call := table.sampled_call) is not None:
-            yield (
-                f"{call.name}.{call.event} iterates over a set of more than {MAX_PERMUTED} members,"
-                " and only some of its orders were tried; iterate over sorted(...)"
-            )
-        for name in sorted(table.ordered_constructors):
-            yield (
-                f"{name}.__init__ depends on the order of a set, and only one order was tried;"
-                " iterate over sorted(...)"
-            )
         # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
-        rerun = {
-            state.definition.name
-            for state in table.states.values()
-            if state.has_sets and not state.is_thawable
-        }
-        if rerun:
-            yield (
-                f"the sets in {', '.join(sorted(rerun))} were iterated in one order only: a node"
-                " with a generator or `ignore` is restored by running its inputs again"
-            )
+        keeps_sets = any(s.has_sets and not s.is_thawable for s in table.states.values())
+        initial = dict.fromkeys(s for states in self.nodes.initial_states for s in states.values())
+        yield from set_warnings(
+            self.nodes.network,
+            class_nodes=[state.restore(chooses_set_order=True) for state in initial],
+            class_scan=self.nodes.guards.shared.scan,
+            executed=self.nodes.guards.executed,
+            keeps_sets=keeps_sets,
+        )
+        if table.sampled:
+            yield sample_warning(table.sampled)
 
     def cost_notes(self) -> Iterator[str]:
         """Yield a hint for each node whose local states are mostly reorderings of one another."""
@@ -268,19 +260,3 @@ def guard_roots(network: Network) -> Iterator[object]:
     yield from ((blueprint.args, blueprint.kwargs) for blueprint in network.blueprints())
     yield from ((move.message,) for move in network.all_moves() if isinstance(move, Tell))
     yield from property_functions(network)
-
-
-def observes_send_order(network: Network) -> bool:
-    """Return whether anything can see the order of one handler's sends to different nodes.
-
-    A `sent` or `returned` handler can, since it is called for one send after another. So can a
-    network with `at_once` deliveries, which happen within the sender's step.
-    """
-    kinds = {
-        node.kind if isinstance(node, Blueprint) else type(node)
-        for nodes in network.initial_nodes()
-        for node in nodes.values()
-    }
-    return bool(network.at_once) or any(
-        callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
-    )

@@ -15,6 +15,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
+from roamcheck.nodes.analysis.set_usage import Usage
 from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
@@ -155,8 +156,8 @@ class LocalStateTable:
         self.may_merge = may_merge
         self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
         self.runs = 0  # of handlers; paces the garbage collections
-        self.ordered_constructors: set[str] = set()  # classes whose __init__ depends on set order
-        self.sampled_call: HandlerCall | None = None  # one that iterated over a large set
+        self.sampled: set[str] = set()  # the places at which set orders were left out
+        self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
@@ -166,12 +167,12 @@ class LocalStateTable:
             raise result.error
         # None would mean that it deferred, which a constructor cannot.
         assert result is not None
-        # Only the first result is explored. If another order gives a different one, note the class
-        # for a warning.
+        # Only the first result is explored. If another order gives a different one, note the
+        # places for a warning.
         for script in effects.alternatives():  # a constructor's only choices are set orders
             _, other = self.run(definition, Derivation(None, call, script), is_guarded=False)
             if result_key(other) != result_key(result):
-                self.ordered_constructors.add(definition.kind.__name__)
+                self.sampled.update(place for place, _, _ in effects.set_orders.loops)
                 break
         return result.state
 
@@ -182,10 +183,13 @@ class LocalStateTable:
             if call.event in QUERIES:
                 state.reactions[key] = self.query(state, call)
             else:
+                self.sampled_folds.clear()
                 # One result per sequence of choices. It is None where the handler deferred.
                 results = all_choices(
                     call, lambda script: self.run_twice(state.definition, state, call, script)
                 )
+                if self.sampled_folds and len({*map(result_key, results)}) > 1:
+                    self.sampled |= self.sampled_folds
                 state.reactions[key] = tuple(filter(None, results))
         return state.reactions[key]
 
@@ -244,8 +248,9 @@ class LocalStateTable:
     def after_run(self, effects: ScriptedCall, call: HandlerCall) -> None:
         """Check that a guarded run changed no shared state, and note if it skipped set orders."""
         effects.definition.guards.after_call(call)
-        if effects.set_orders.is_sampled:
-            self.sampled_call = self.sampled_call or call
+        # Where the result of a fold or a broadcast depends on the order, the sample shows it.
+        for place, usage in effects.set_orders.sampled():
+            (self.sampled if usage is Usage.UNKNOWN else self.sampled_folds).add(place)
 
     def run(
         self, definition: NodeDefinition, derivation: Derivation, is_guarded: bool

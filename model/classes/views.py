@@ -79,7 +79,7 @@ class Views(ObjectLayer):
         if not isinstance(state, LocalState):
             return state
         if state not in self.copies:
-            self.copies[state] = state.restore()
+            self.copies[state] = state.restore(chooses_set_order=True)
         if self.shares_copies:
             self.lent.add(state)
         return self.copies[state]

@@ -62,6 +62,7 @@ from .layout import (
     has_tag,
     nonempty_guard,
 )
+from .set_warnings import set_warnings
 from .validation import (
     flatten_moves,
     frozen_findings,
@@ -355,8 +356,13 @@ class NetworkLayout(NodeLayout):
         return restarted
 
     def handler_warnings(self) -> Iterator[str]:
-        """Yield a warning for each method that looks like a handler, but was not used as one."""
+        """Yield a warning for each method that looks like a handler, but was not used as one.
+
+        Set orders are covered too, unless there are class nodes, whose lowering knows more.
+        """
         yield from accepted_warnings(frozen_findings(self.net))  # class nodes: see `ClassNodes`
+        if not any(is_snapshot(node) for nodes in self.initial_nodes for node in nodes.values()):
+            yield from set_warnings(self.net)
         for name in self.nodes:
             events = {event for node, event in self.events_seen if node == name}
             only_opens = "opened" in events and "link_up" not in events

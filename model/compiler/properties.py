@@ -21,6 +21,8 @@ from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.analysis.none_results import none_is_success
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.set_order import convert_sets, decisive_result, property_view
+from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
 from roamcheck.nodes.values.snapshot import PropertyCall, node_class, unpack
 from roamcheck.nodes.violation import Violation
 
@@ -43,6 +45,9 @@ KINDS = {
     "sometimes": PropertyKind.REACHABILITY,
 }
 
+# The result that counts if a property depends on the order of a set; otherwise False. A goal or
+# constraint is met in some order. For a trigger or response, None asks for a warning.
+SEEKS_TRUE = {PropertyKind.REACHABILITY: True, None: True, PropertyKind.LEADS_TO: None}
 
 Declaration = tuple[PropertyKind, tuple[PropertyFunction, ...]]
 
@@ -324,6 +329,7 @@ def make_predicate(
     call: PropertyCall = partial(call_property, func, property_kind)
     if reads.identity is not None:
         call = partial(call_on_copies, call, reads.identity, bindings)
+    call = partial(call_in_any_order, call, SEEKS_TRUE.get(property_kind, False), bindings)
     call = partial(compiler.guards.properties.call, function_label(func), partial(is_, True), call)
     # Takes the arguments by name, and gives the function live copies of mutable nodes.
     call = compiler.objects.adapt_property(func, call)
@@ -349,6 +355,22 @@ def make_predicate(
         # A goal is marked by a violation, so its predicate fails where the function holds.
         test=lambda values: (call(bind(values)) is True) == is_goal,
     )
+
+
+def call_in_any_order(
+    call: PropertyCall, seeks_true: bool | None, bindings: dict[str, str], arguments: dict[str, Any]
+) -> bool | str:
+    """Call a property under each order of the sets that it iterates over."""
+    views = {
+        name: value if name == "net" else with_views(bindings[name], value)
+        for name, value in arguments.items()
+    }
+    return decisive_result(partial(call, views), seeks_true)
+
+
+def with_views(name: str, node: Any) -> Any:
+    """Return a node whose set orders can be chosen. The copy of a class node is one already."""
+    return node if isinstance(node, Node) else property_view(name, node)
 
 
 def call_on_copies(
@@ -468,21 +490,22 @@ class LazyNet(Net):
 
 def nodes(compiler: NetworkCompiler, values: Sequence[Any]) -> dict[str, Any]:
     return {
-        name: compiler.objects.view(values[slot].node) for slot, name in enumerate(compiler.nodes)
+        name: with_views(name, compiler.objects.view(values[slot].node))
+        for slot, name in enumerate(compiler.nodes)
     }
 
 
 def links(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[tuple[str, str]]:
     """Return the pairs (a, b) in which a believes that its link to b is up."""
     states = [(name, values[slot]) for slot, name in enumerate(compiler.nodes)]
-    return frozenset(
-        (name, other) for name, state in states for other in state.links if name != other
-    )
+    pairs = ((name, other) for name, state in states for other in state.links if name != other)
+    return SetView(pairs)  # type: ignore[no-any-return]
 
 
 def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
     """Return the crashed nodes."""
-    return frozenset(name for slot, name in enumerate(compiler.nodes) if not values[slot].up)
+    names = (name for slot, name in enumerate(compiler.nodes) if not values[slot].up)
+    return SetView(names)  # type: ignore[no-any-return]
 
 
 def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
@@ -499,7 +522,13 @@ def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     ]
     queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
     # Strip each item's deadlines, and restore the message as it was sent.
-    return tuple([(u, v, unpack(payload(item))) for (u, v), items in queues for item in items])
+    return tuple(
+        [
+            (u, v, convert_sets(unpack(payload(item)), CHOICE_SETS))
+            for (u, v), items in queues
+            for item in items
+        ]
+    )
 
 
 NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, under_way)}

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import sys
 import sysconfig
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import Enum, auto
 from types import CodeType, ModuleType
 from typing import Any
 
+MAX_PLACES = 3  # in one warning
 STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
 OWN_PACKAGES = tuple(
     f"roamcheck.{name}."
@@ -111,3 +112,9 @@ def location(code: CodeType, line: int | None) -> str:
     """Return "model.py:7", or "package/module.py:7" for an installed library."""
     _, installed, path = code.co_filename.rpartition(f"-packages{os.sep}")
     return f"{path if installed else os.path.basename(path)}:{line or code.co_firstlineno}"
+
+
+def format_places(places: Iterable[str]) -> str:
+    distinct = [*dict.fromkeys(places)]
+    rest = len(distinct) - MAX_PLACES
+    return ", ".join(distinct[:MAX_PLACES]) + (f" and {rest} more" if rest > 0 else "")

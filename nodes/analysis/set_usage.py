@@ -12,7 +12,7 @@ import ast
 import builtins
 import logging
 from collections.abc import Iterator, Sequence
-from dis import opmap
+from dis import get_instructions, opmap
 from enum import Enum, auto
 from functools import lru_cache
 from inspect import findsource
@@ -20,16 +20,30 @@ from itertools import islice, pairwise
 from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
+from .origins import Origin, origin_of
 from .plain_values import SCALARS, Evaluator, plain, shallow
+from .syntax_trees import parse
 
 GET_ITER = opmap["GET_ITER"]
+OPERATIONS = (opmap["BINARY_OP"], opmap["COMPARE_OP"])
 AGGREGATES = {"sorted", "min", "max", "sum", "any", "all", "set", "frozenset"}
+SET_OPERATORS = (ast.BitOr, ast.BitAnd, ast.BitXor, ast.Sub)
+# The built-in functions and methods, and those of a node, that have an effect.
+MUTATORS = (
+    {"append", "appendleft", "extend", "extendleft", "insert", "add", "update", "setdefault"}
+    | {"pop", "popleft", "popitem", "remove", "discard", "clear", "sort", "reverse", "rotate"}
+    | {"difference_update", "intersection_update", "symmetric_difference_update", "subtract"}
+    | {"next", "setattr", "delattr", "heappush", "heappop", "insort", "write", "put"}
+    | {"send", "broadcast", "note", "open", "close", "set_timer", "cancel_timer"}
+)
 Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp
 
 
 class Usage(Enum):
-    AGGREGATE = auto()  # such as sorted(members): the order cannot matter
+    FREE = auto()  # such as sorted(members): the order cannot matter
+    FOLD = auto()  # an aggregate whose values are unknown, or a loop that searches for a member
     BROADCAST = auto()  # builds one (member, message) pair per member
+    SENDING = auto()  # any other loop that only sends to its member, or only yields
     UNKNOWN = auto()
 
 
@@ -40,16 +54,52 @@ class Aggregate(NamedTuple):
     comprehension: Comprehension | None
 
 
-def usage_in(frame: FrameType, members: Sequence[Any]) -> Usage:
+class Search(NamedTuple):
+    """A loop that only looks for a member, like `any`."""
+
+    returns_texts: bool  # which may name the member
+
+
+def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usage:
     """Classify how the instruction that `frame` is executing uses a set with these members."""
     usage = usage_at(frame.f_code, frame.f_code.co_filename, frame.f_lasti)
     if isinstance(usage, Usage):
         return usage
+    # A property has no effects. So the order of a search decides only whether a member that raises
+    # is reached, and that changes no verdict unless the exception is caught.
+    is_pure = is_property and not may_catch(frame)
+    if isinstance(usage, Search):
+        # For the property itself, all texts are the same verdict.
+        if usage.returns_texts and not (is_property and is_outermost(frame)):
+            return Usage.UNKNOWN
+        return Usage.FREE if is_pure else Usage.FOLD
+    is_built_in = usage.function not in frame.f_globals
+    if is_pure and is_built_in and usage.function in ("any", "all"):
+        return Usage.FREE
     try:
-        is_free = is_order_free(usage, Evaluator(frame), members)
+        return Usage.FREE if is_order_free(usage, Evaluator(frame), members) else Usage.UNKNOWN
     except Exception:  # not recognized, or an error that some orders may not reach
-        return Usage.UNKNOWN
-    return Usage.AGGREGATE if is_free else Usage.UNKNOWN
+        builds_set = is_built_in and usage.function in ("set", "frozenset", "")
+        return Usage.FREE if is_pure and builds_set else Usage.FOLD
+
+
+def is_outermost(frame: FrameType) -> bool:
+    """Return whether the checker has called this frame."""
+    return frame.f_back is None or origin_of(frame.f_back.f_globals) is Origin.CHECKER
+
+
+def may_catch(frame: FrameType) -> bool:
+    """Return whether this frame, or one between it and the checker, has a `try` or `with`."""
+    while not catches(frame.f_code):
+        if frame.f_back is None or is_outermost(frame):
+            return False
+        frame = frame.f_back
+    return True
+
+
+@lru_cache(4096)
+def catches(code: CodeType) -> bool:
+    return any(step.opname == "PUSH_EXC_INFO" for step in get_instructions(code))
 
 
 def is_order_free(aggregate: Aggregate, evaluator: Evaluator, members: Sequence[Any]) -> bool:
@@ -134,7 +184,7 @@ def receiver_of_text(code: CodeType, file: str, offset: int) -> ast.expr | None:
 @lru_cache(8)
 def parents_in(source: str) -> dict[ast.AST, ast.AST]:
     """Parse a file's source, and map each syntax node to its parent."""
-    nodes = ast.walk(ast.parse(source))
+    nodes = ast.walk(parse(source))
     return {child: node for node in nodes for child in ast.iter_child_nodes(node)}
 
 
@@ -142,7 +192,7 @@ def syntax_at(code: CodeType, offset: int) -> Iterator[tuple[ast.AST, dict[ast.A
     """Yield the expressions and loops at a bytecode offset, each with its file's parent map."""
     try:
         parents = parents_in("".join(findsource(code)[0]))
-    except (OSError, SyntaxError):
+    except OSError:
         return
     position = next(islice(code.co_positions(), offset // 2, None))  # one position per two bytes
     for node in parents:
@@ -153,7 +203,7 @@ def syntax_at(code: CodeType, offset: int) -> Iterator[tuple[ast.AST, dict[ast.A
 
 
 @lru_cache(4096)
-def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate:
+def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Search:
     """Classify the set iteration at a bytecode offset, from the source text at that position.
 
     `file` only completes the cache key, since code objects from different files can be equal.
@@ -164,22 +214,27 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate:
         starts_loop = any(isinstance(node, ast.GeneratorExp) for node, _ in syntax_at(code, offset))
     for node, parents in syntax_at(code, offset):
         parent = parents[node]
+        # The operator of a dict's view iterates, but only to compare or to build another set.
+        is_operator = isinstance(node, ast.BinOp) and isinstance(node.op, SET_OPERATORS)
+        if (is_operator or isinstance(node, ast.Compare)) and code.co_code[offset] in OPERATIONS:
+            return Usage.FREE
         # The position is that of the iterable alone, so move up to its loop or comprehension.
         if starts_loop and getattr(parent, "iter", None) is node:
             node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
         # Otherwise the loop is over a lazy iterator, such as `chain`, that has reached a set.
+        if starts_loop and isinstance(node, ast.For):
+            scope: ast.AST = node
+            while scope in parents and not isinstance(scope, ast.FunctionDef):
+                scope = parents[scope]
+            return classify_loop(node, scope)
         if starts_loop or isinstance(node, ast.Call):
             return classify(node, parents[node])
     return Usage.UNKNOWN
 
 
 def classify(node: ast.AST, parent: ast.AST) -> Usage | Aggregate:
-    """Classify a set iteration as an aggregate, one send per member, or unknown.
-
-    `node` is the loop, comprehension or call that iterates, and `parent` is the syntax node around
-    it.
-    """
-    if any(isinstance(part, ast.NamedExpr) for part in ast.walk(node)):  # `:=` leaks the order
+    """Classify the comprehension or call `node`, which iterates over a set inside `parent`."""
+    if has_effects(node):
         return Usage.UNKNOWN
     if isinstance(node, ast.SetComp):
         return Aggregate("", node)
@@ -189,20 +244,102 @@ def classify(node: ast.AST, parent: ast.AST) -> Usage | Aggregate:
             is_direct = isinstance(argument, ast.Name | ast.Attribute | ast.BinOp | ast.Subscript)
             # With a key, members may tie, and their order then shows in the result.
             if any(keyword.arg not in ("default", "reverse") for keyword in keywords):
-                return Usage.UNKNOWN
+                return Usage.FOLD
             if argument is node or (is_direct and comprehension is None):
                 return Aggregate(name, comprehension)
+            # Such as `max(self.quorum())`.
+            if called_name(argument) not in ("zip", "enumerate", "islice"):
+                return Usage.FOLD
+    # Such as `sorted(map(str, members))`.
+    if (
+        called_name(node) in ("map", "filter", "list", "tuple")
+        and called_name(parent) in AGGREGATES
+    ):
+        return Usage.FOLD
+    return Usage.BROADCAST if is_broadcast(node) else Usage.UNKNOWN
+
+
+def is_broadcast(node: ast.AST) -> bool:
+    """Return whether `node` is `[(to, message) for to in members]`, or such a generator."""
     match node:
-        # [(to, message) for to in members].
         case ast.ListComp(pair, [loop]) | ast.GeneratorExp(pair, [loop]):
-            if is_addressed_to(pair, loop.target):
-                return Usage.BROADCAST
+            return is_addressed_to(pair, loop.target)
+    return False
+
+
+def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
+    """Classify a `for` statement over a set by all the statements in it."""
+    match loop:
         # `for to in members: sends.append((to, message))`, perhaps under an `if`.
         case ast.For(target, _, [ast.If(_, [ast.Expr(call)], []) | ast.Expr(call)], []):
             match call:
                 case ast.Call(ast.Attribute(_, "append"), [pair]) if is_addressed_to(pair, target):
                     return Usage.BROADCAST
+    variables = stored_names(loop.target)
+    actions: set[object] = set()
+    statements = [*loop.body]
+    # Leading assignments to new variables do not carry values from one member to the next.
+    while isinstance(first := statements[0], ast.Assign) and len(statements) > 1:
+        names = set().union(*map(stored_names, first.targets))
+        is_local = all(isinstance(target, ast.Name) for target in first.targets)
+        if (
+            not is_local
+            or has_effects(first)
+            or free_names(first.value) & stored_names(loop) - variables
+        ):
+            return Usage.UNKNOWN
+        variables |= names
+        del statements[0]
+    for statement in statements:  # the list grows during the loop
+        operands: Sequence[ast.AST] = [statement]
+        match statement:
+            case ast.If(test, body, orelse):
+                operands = [test]
+                statements += body + orelse
+            case ast.For(target, source, body, []):
+                operands = [source]
+                variables |= stored_names(target)
+                statements += body
+            case ast.Continue() | ast.Pass():
+                pass
+            case ast.Return(ast.JoinedStr() | ast.Constant(str())):
+                actions.add(str)
+            case ast.Return(ast.Constant(constant)):
+                actions.add(repr(constant))
+            case ast.Assert():
+                actions.add("False")
+            case ast.Expr(ast.Call(_, [to, _] as operands) as call) if is_sending(call):
+                is_addressed = ast.unparse(to) == ast.unparse(loop.target)
+                actions.add(Usage.SENDING if is_addressed else Usage.UNKNOWN)
+            case ast.Expr(ast.Yield()):
+                actions.add(Usage.SENDING)
+            case _:
+                operands = appended(statement)
+                is_addressed = all(is_addressed_to(pair, loop.target) for pair in operands)
+                actions.add(Usage.SENDING if operands and is_addressed else Usage.UNKNOWN)
+        if any(map(has_effects, operands)):
+            return Usage.UNKNOWN
+    if variables & free_names(function, without=loop):  # they keep the values of the last member
+        return Usage.UNKNOWN
+    if actions <= {str, "False"} or len(actions) == 1:
+        return next((a for a in actions if isinstance(a, Usage)), Search(str in actions))
     return Usage.UNKNOWN
+
+
+def is_sending(node: ast.AST) -> bool:
+    return isinstance(node, ast.Call) and ast.unparse(node.func) == "self.send"
+
+
+def appended(statement: ast.stmt) -> Sequence[ast.expr]:
+    """Return the items that a statement adds to a list variable; none for any other statement."""
+    match statement:
+        case ast.Expr(ast.Call(ast.Attribute(ast.Name(), "append"), items)):
+            return items
+        case ast.Expr(ast.Call(ast.Attribute(ast.Name(), "extend"), [ast.List(items)])):
+            return items
+        case ast.AugAssign(ast.Name(), ast.Add(), ast.List(items) | ast.Tuple(items)):
+            return items
+    return ()
 
 
 def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
@@ -211,3 +348,34 @@ def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
         case ast.Tuple([ast.Name(to), _]), ast.Name(name):
             return to == name
     return False
+
+
+def has_effects(node: ast.AST) -> bool:
+    """Return whether some syntax shows an effect by itself, whatever its callees do."""
+    return any(
+        isinstance(part, ast.NamedExpr) or called_name(part) in MUTATORS for part in ast.walk(node)
+    )
+
+
+def called_name(node: ast.AST) -> str:
+    """Return "f" for a call `f(...)` or `x.f(...)`, and "" for any other syntax node."""
+    function = getattr(node, "func", None)
+    return getattr(function, "id", "") or getattr(function, "attr", "")
+
+
+def stored_names(node: ast.AST) -> set[str]:
+    names = (part for part in ast.walk(node) if isinstance(part, ast.Name))
+    return {name.id for name in names if isinstance(name.ctx, ast.Store)}
+
+
+def free_names(node: ast.AST, without: ast.For | None = None) -> set[str]:
+    """Return the variables that are read outside `without`, and outside loops that bind them."""
+    if isinstance(node, ast.Name):
+        return {node.id} if isinstance(node.ctx, ast.Load) else set()
+    parts = without.orelse if without and node is without else ast.iter_child_nodes(node)
+    names = set[str]().union(*(free_names(part, without) for part in parts))
+    loops = [node] if isinstance(node, ast.For) else getattr(node, "generators", ())
+    # Inside a loop around `without`, a variable may still have the value that `without` gave it.
+    if without is not None and any(part is without for loop in loops for part in ast.walk(loop)):
+        return names
+    return names.difference(*(stored_names(loop.target) for loop in loops))

@@ -16,6 +16,7 @@ from .bytecode import imports
 from .origins import top_level
 
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
+Compiled: TypeAlias = tuple[CodeType, dict[str, Any]]  # a function's code and globals
 COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
 
 
@@ -46,12 +47,16 @@ class Function:
         return scope
 
 
-def parse_functions(
-    compiled: Iterable[tuple[CodeType, dict[str, Any]]],
-) -> tuple[list[Function], list[CodeType]]:
+def callable_name(code: CodeType) -> str:
+    """Return the name by which a function is called. For a constructor, that is its class's."""
+    is_constructor = code.co_name in ("__init__", "__post_init__", "__new__")
+    return code.co_qualname.split(".")[-2:][0] if is_constructor else code.co_name
+
+
+def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[CodeType]]:
     """Return the functions whose source is available, and the code of the others.
 
-    `compiled` has (code, globals) pairs. Generated dataclass methods, and comprehensions whose
+    Generated dataclass methods, and comprehensions whose
     source is part of another function's, are in neither list.
     """
     functions: list[Function] = []
@@ -70,16 +75,21 @@ def parse_functions(
 
 
 @lru_cache(maxsize=32)
-def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
-    """Index the functions of a file by name and first line."""
+def parse(source: str) -> ast.Module:
+    """Return the syntax tree of a file, which is empty if the text is not valid Python."""
     try:
         with warnings.catch_warnings(action="ignore"):
-            tree = ast.parse(source)
+            return ast.parse(source)
     except (SyntaxError, ValueError):
-        return {}
+        return ast.Module([], [])
+
+
+@lru_cache(maxsize=32)
+def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
+    """Index the functions of a file by name and first line."""
     index: dict[tuple[str, int], list[Definition]] = {}
     lambdas = {number for number, text in enumerate(source.split("\n"), 1) if "lambda" in text}
-    queue: list[Any] = [tree]
+    queue: list[Any] = [parse(source)]
     for node in queue:  # the queue grows during the loop
         # Most of a tree is expressions, which can define nothing but lambdas.
         is_simple = isinstance(node, ast.expr | ast.Expr | ast.Assign | ast.AnnAssign)

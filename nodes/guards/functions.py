@@ -18,6 +18,7 @@ from typing import Any, NamedTuple, NoReturn, TypeVar
 from roamcheck.nodes.analysis.origins import Origin, module_name, module_origin, top_level
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.values.identity import SERIAL, is_standard, referents
+from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
 
 from .external import uses_files
 from .mutation import ACTIVE
@@ -61,6 +62,7 @@ class FunctionGuards(Guards):
         self.records: list[Record] = []
         self.changed: list[Watch] = []  # on trial; each still has its original contents
         self.doubts: dict[str, str] = {}  # what is on trial, by the name that `harmless` takes
+        self.sampled_sets: set[str] = set()  # the places at which set orders were left out
         self.tried_at = 0  # the number of calls at the last trial
 
     @property
@@ -99,6 +101,7 @@ class FunctionGuards(Guards):
         if (compares or is_sampled) and shared.frequent:
             self.put_on_trial(shared.frequent)
         token = ACTIVE.set(self)
+        orders_token = SAMPLED.set(self.sampled_sets)
         try:
             if is_sampled or not shared.traits.is_predictable:
                 result = self.run(partial(function, *arguments), partial(self.refuse, where))
@@ -106,6 +109,7 @@ class FunctionGuards(Guards):
                 result = function(*arguments)
         finally:
             ACTIVE.reset(token)
+            SAMPLED.reset(orders_token)
             # Also after an exception: the code may have caught a refusal, or failed because of it.
             if compares or self.refusal:
                 self.after_call(where)
@@ -188,6 +192,7 @@ class FunctionGuards(Guards):
 
     def trial_warnings(self) -> Iterator[str]:
         yield from self.address_warnings()
+        yield from (sample_warning([place]) for place in sorted(self.sampled_sets))
         for name, doubt in self.doubts.items():
             yield (
                 f"{doubt}, and only a sample of calls was tested for depending on that; if none"

@@ -6,23 +6,22 @@ import ast
 import inspect
 import os
 import weakref
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dis import get_instructions
 from functools import partial
 from types import BuiltinFunctionType, CodeType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.analysis.origins import Origin, location, origin_of
-from roamcheck.nodes.analysis.reachability import CachedFunction
+from roamcheck.nodes.analysis.origins import Origin, format_places, location, origin_of
+from roamcheck.nodes.analysis.reachability import CachedFunction, Scan
 from roamcheck.nodes.analysis.set_flow import SetFlow
-from roamcheck.nodes.analysis.syntax_trees import Function, parse_functions
+from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
 
 from .external import CONVERSIONS, external_name
 from .shared_state import SharedState
 
-MAX_PLACES = 3
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
-OWN_SET = ONE_ORDER + "use sorted() or self.choose()"
+OWN_SET = ONE_ORDER + "iterate over sorted(...) instead"
 LIBRARY_SET = ONE_ORDER + "repeat the check with another PYTHONHASHSEED"
 CACHE = (
     "changes to the results of functools.cache at {} are not detected; if there are none, list"
@@ -36,7 +35,8 @@ HASH = (
     " checked; use zlib.crc32 or hashlib"
 )
 NO_SOURCE = "the source of {} is not available, so uses of {} were not inspected"
-RISKY_NAMES = {"set", "frozenset", "environ", "getenv", "putenv", "time", "random", "datetime"}
+ORDER_NAMES = {"set", "frozenset", "hash"}
+EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 
 
 def find_holes(
@@ -44,62 +44,100 @@ def find_holes(
 ) -> Iterator[str]:
     """Yield a warning for each kind of code whose behaviour the checker may miss.
 
-    Examples are a set that is iterated in only one order, and state kept in `os.environ`. This
+    An example is state kept in `os.environ`; sets are left to `find_order_holes`. This
     covers all the user's code that the nodes can reach, and the library code that has run.
     `shared.scan` lists the reachable code and variables. `executed` has the addresses of the code
     objects that have run. `stubbed` names the functions that are replaced during a check.
     """
-    relevant = [
-        (code, namespace)
-        for key, (code, namespace) in shared.scan.code.items()
-        if key in executed or (origin_of(namespace) is Origin.USER and not is_for_display(code))
-    ]
+    relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
-        OWN_SET: [],
-        LIBRARY_SET: [],
         CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
         ENVIRON: [],
         FINALIZE: [],
         INDIRECT: [],
-        HASH: [],
     }
-    for function, line in SetFlow(functions, shared.scan.variables).ordered_uses():
-        warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
-        places[warning].append(location(function.code, line))
     attributes = {path.rpartition(".")[2]: value for path, value in shared.scan.variables}
     for function in functions:
         for warning, line in external_uses(function, attributes, stubbed):
             places[warning].append(location(function.code, line))
-        places[HASH] += [location(function.code, line) for line in hash_uses(function)]
     if shared.is_harmless("os.environ"):
         del places[ENVIRON]
+    yield from describe(places, {c: EXTERNAL_NAMES.intersection(c.co_names) for c in unreadable})
+
+
+def find_order_holes(
+    scan: Scan,
+    executed: Container[int],
+    watched: Container[int],
+    inputs: Sequence[object],
+    properties: Container[object],
+    keeps_sets: bool,
+    observes_sends: bool,
+) -> Iterator[str]:
+    """Yield warnings for the uses of `hash`, and of sets that get only the interpreter's order.
+
+    Of the library code whose address is in `watched`, that in `executed` has run. Other library
+    code is inspected where a call names it. For the remaining parameters, see `SetFlow`.
+    """
+    relevant = relevant_code(scan, executed)
+    roots, unreadable = parse_functions(relevant)
+    unwatched = [entry for key, entry in scan.code.items() if key not in watched]
+    callees, _ = parse_functions(library_callees(relevant, unwatched))
+    flow = SetFlow([*roots, *callees], scan, inputs, properties, keeps_sets, observes_sends)
+    places: dict[str, list[str]] = {OWN_SET: [], LIBRARY_SET: [], HASH: []}
+    for function, line in flow.ordered_uses(roots):
+        warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
+        places[warning].append(location(function.code, line))
+    for function in dict.fromkeys(function for function, _ in flow.summaries):
+        places[HASH] += [location(function.code, line) for line in hash_uses(function)]
+    yield from describe(places, {code: order_names(code) for code in unreadable})
+
+
+def relevant_code(scan: Scan, executed: Container[int]) -> list[Compiled]:
+    """Return the user's code, and the library code that has run."""
+    return [
+        (code, namespace)
+        for key, (code, namespace) in scan.code.items()
+        if key in executed or (origin_of(namespace) is Origin.USER and not is_for_display(code))
+    ]
+
+
+def library_callees(callers: Iterable[Compiled], candidates: Iterable[Compiled]) -> list[Compiled]:
+    """Return the library functions among `candidates` that the callers name, directly or not."""
+    by_name: dict[str, list[Compiled]] = {}
+    for code, namespace in candidates:
+        if origin_of(namespace) is Origin.LIBRARY:
+            by_name.setdefault(callable_name(code), []).append((code, namespace))
+    found = [entry for c, _ in callers for name in c.co_names for entry in by_name.pop(name, ())]
+    for code, _ in found:  # the list grows during the loop
+        found += [entry for name in code.co_names for entry in by_name.pop(name, ())]
+    return found
+
+
+def describe(
+    places: Mapping[str, Sequence[str]], unreadable: Mapping[CodeType, set[str]]
+) -> Iterator[str]:
+    """Yield the warnings, given the places by template, and the risky names in unreadable code."""
     yield from (text.format(format_places(where)) for text, where in places.items() if where)
-    if risks := {code: names for code in unreadable if (names := risky_names(code))}:
-        names = set().union(*risks.values())
-        yield NO_SOURCE.format(
-            format_places(c.co_qualname for c in risks), ", ".join(sorted(names))
-        )
+    if names := set[str]().union(*unreadable.values()):
+        functions = format_places(code.co_qualname for code in unreadable if unreadable[code])
+        yield NO_SOURCE.format(functions, ", ".join(sorted(names)))
 
 
 def is_for_display(code: CodeType) -> bool:
     return not {"__repr__", "__str__"}.isdisjoint(code.co_qualname.split("."))
 
 
-def format_places(places: Iterable[str]) -> str:
-    distinct = [*dict.fromkeys(places)]
-    rest = len(distinct) - MAX_PLACES
-    return ", ".join(distinct[:MAX_PLACES]) + (f" and {rest} more" if rest > 0 else "")
-
-
-def risky_names(code: CodeType) -> set[str]:
-    """Return the names in some code that suggest sets, clocks, randomness or the environment.
+def order_names(code: CodeType) -> set[str]:
+    """Return the names in some code that suggest sets or hashes.
 
     Sets in `__init__` do not count: once stored in a node, they are iterated in every order.
     """
+    if code.co_name in ("__init__", "__hash__"):
+        return set()
     builds_set = any(step.opname == "BUILD_SET" for step in get_instructions(code))
-    names = RISKY_NAMES.intersection(code.co_names) | ({"set"} if builds_set else set())
-    return names - {"set", "frozenset"} if code.co_name == "__init__" else names
+    return ORDER_NAMES.intersection(code.co_names) | ({"set"} if builds_set else set())
 
 
 def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]:

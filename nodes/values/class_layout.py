@@ -15,10 +15,10 @@ from roamcheck.nodes.class_node import Blueprint, Node
 
 from .adapters import ADAPTERS, PLAIN, Adapter, pickle_adapter
 from .identity import ExactTuple, is_standard
-from .set_order import SetView
+from .sets import PLAIN_SETS
 
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
-SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, SetView: frozenset}
+SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
 # Instances of these are part of the program, except for closures and bound methods.
 PROGRAM_TYPES: tuple[Any, ...] = (
     *(type, Enum, Logger, TypeVar, NewType, _lru_cache_wrapper),

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple
 
-from .class_layout import SUBSTITUTES
 from .forms import Form, UnsupportedState, digest
 from .references import References
 from .text import path_to
 from .thawing import thaw
 from .traversal import FreezeOptions, run_freezer
 
-__all__ = ["SUBSTITUTES", "Form", "Frozen", "UnsupportedState", "digest", "freeze"]
+__all__ = ["Form", "Frozen", "UnsupportedState", "digest", "freeze"]
 
 
 class Frozen(NamedTuple):

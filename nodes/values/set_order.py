@@ -1,21 +1,19 @@
-"""Call a function under every iteration order of the frozensets in its input.
+"""Call a frozen node's handler, a property or a move under every order of the sets in its input.
 
-The order of a set depends on PYTHONHASHSEED and on how the set was built, and neither is part of
-the state. The function is therefore given copies whose sets are `SetView`s, which ask a `Schedule`
-for each next member. The schedules are enumerated depth first, so taking one member out of n costs
-n calls, and only a complete iteration costs n!.
+The function is given copies whose sets are views (`sets.py`), and is run once for each `Schedule`.
+The schedules are enumerated depth first. Stored traces number the outcomes in that order.
 """
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
-from dataclasses import dataclass, field, is_dataclass
+from dataclasses import is_dataclass
 from functools import partial
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from roamcheck.nodes.analysis.set_usage import Usage, usage_in
+from roamcheck.nodes.analysis.origins import format_places
+from roamcheck.nodes.analysis.set_usage import Usage
 from roamcheck.nodes.errors import ModelError
 
 from .identity import (
@@ -23,136 +21,162 @@ from .identity import (
     SCALARS,
     SET,
     attributes,
-    encoders,
     identity,
     is_standard,
     memoize,
     node_identity,
 )
+from .sets import CHOICE_SETS, PLAIN_SETS, SetOrders
 
 T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
 MAX_CACHED_VIEWS = 10_000
+# Receives the places, as "file:line", at which only some orders of a set were tried.
+SAMPLED: ContextVar[set[str] | None] = ContextVar("sampled", default=None)
 
 
-@dataclass(slots=True)
-class Schedule:
-    """The iteration orders during one call. Equal sets have the same order."""
+class Schedule(SetOrders):
+    """One run's orders, as the index of each next member among the remaining ones.
 
-    choices: list[int] = field(default_factory=list)  # indices into the remaining members
-    rotation: int = 0  # how many of the sorted members move from the front to the back
-    is_reversed: bool = False
-    widths: list[int] = field(default_factory=list)  # the number of options at each choice
-    # By the encoding of a set: the members in the order chosen so far, and the remaining ones.
-    orders: dict[str, tuple[list[Any], list[Any]]] = field(default_factory=dict)
-    only_broadcasts: bool = True  # whether each loop so far just sent one message per member
+    Beyond `choices`, the index is 0. The sorted members are first rotated to the left by
+    `rotation`, and perhaps reversed. Equal sets have the same order, unless `separates_equal`.
+    """
 
-    def run(self, call: Callable[[], T]) -> T:
-        """Return `call()`, with sets iterating in this schedule's order."""
-        token = SCHEDULE.set(self)
-        try:
-            return call()
-        finally:
-            SCHEDULE.reset(token)
+    def __init__(
+        self,
+        choices: tuple[int, ...] = (),
+        rotation: int = 0,
+        is_reversed: bool = False,
+        separates_equal: bool = False,
+        is_property: bool = False,
+    ) -> None:
+        super().__init__()
+        self.choices = choices
+        self.rotation = rotation
+        self.is_reversed = is_reversed
+        self.separates_equal = separates_equal
+        self.is_property = is_property
+        self.widths: list[int] = []  # the number of options at each choice
+        # By the address of a derived set: that set, and the address of the one in the input.
+        self.origins: dict[int, tuple[Any, int]] = {}
+        self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
 
-    def iterate(self, key: str, members: list[Any]) -> Iterator[Any]:
-        """Yield the members of the set `key` in the scheduled order, recording each choice.
+    def pick(self, count: int) -> int:
+        position = len(self.widths)
+        self.widths.append(count)
+        return self.choices[position] % count if position < len(self.choices) else 0
 
-        `key` is the set's encoding, and `members` is sorted. A member is chosen only when it is
-        first needed; another loop over an equal set repeats the choices.
-        """
+    def sort_key(self, member: Any) -> str:
+        return identity(member)
+
+    def origin(self, source: Any) -> int:
+        return self.origins[id(source)][1] if id(source) in self.origins else id(source)
+
+    def on_derived(self, result: Any, source: Any) -> None:
+        # The same operation on the same set gives the same order again.
+        self.origins[id(result)] = result, self.origin(source)
+
+    def key(self, source: Any, members: list[Any]) -> Hashable:
+        key = identity(source), self.origin(source)
+        self.iterated.add(key)
+        return key if self.separates_equal else key[0]
+
+    def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
         start = self.rotation % len(members)
-        members = members[start:] + members[:start]
-        chosen, rest = self.orders.setdefault(key, ([], members[:: -1 if self.is_reversed else 1]))
-        for position in range(len(members)):
-            if position == len(chosen):
-                if len(self.widths) == len(self.choices):  # past the prescribed choices
-                    self.choices.append(0)
-                self.widths.append(len(rest))
-                chosen.append(rest.pop(self.choices[len(self.widths) - 1] % len(rest)))
-            yield chosen[position]
+        rotated = members[start:] + members[:start]
+        return [], rotated[::-1] if self.is_reversed else rotated
+
+    def only_broadcasts(self) -> bool:
+        return all(usage is Usage.BROADCAST for _, usage, _ in self.loops)
+
+    def variant(self, choices: tuple[int, ...] = (), **keywords: Any) -> Schedule:
+        """Return an unused schedule with other orders."""
+        return Schedule(
+            choices, separates_equal=self.separates_equal, is_property=self.is_property, **keywords
+        )
 
     def successor(self) -> Schedule | None:
         """Return the next schedule in depth-first order, once this one has run."""
+        taken = (*self.choices, *(0,) * len(self.widths))
         for depth in reversed(range(len(self.widths))):
             # Advance the last choice that has an untried option. Later choices start again from 0.
-            if self.choices[depth] + 1 < self.widths[depth]:
-                return Schedule([*self.choices[:depth], self.choices[depth] + 1])
+            if taken[depth] + 1 < self.widths[depth]:
+                return self.variant((*taken[:depth], taken[depth] + 1))
         return None
 
 
-SCHEDULE: ContextVar[Schedule | None] = ContextVar("schedule", default=None)
+class Enumeration:
+    """Iterates over the schedules that follow `first`. Each must run before the next is taken.
+
+    Beyond MAX_ORDERS they are a sample; then `is_complete` ends up false.
+    """
+
+    def __init__(self, first: Schedule) -> None:
+        self.schedules = [first]
+        self.is_complete = False
+
+    def __iter__(self) -> Iterator[Schedule]:
+        first = self.schedules[0]
+        size = max(first.widths, default=0)  # of the largest set that was iterated
+        while (schedule := self.schedules[-1].successor()) is not None:
+            if len(self.schedules) > max(MAX_ORDERS, size):
+                break
+            self.schedules.append(schedule)
+            yield schedule
+        else:
+            self.is_complete = True
+            return
+        # Add each rotation, forwards and backwards, so that each member leads once.
+        for rotation in range(size):
+            for is_reversed in (False, True):
+                self.schedules.append(first.variant(rotation=rotation, is_reversed=is_reversed))
+                yield self.schedules[-1]
+        # Where the result of a fold or a broadcast depends on the order, the sample shows it.
+        note_sampled(self.places({Usage.UNKNOWN}))
+
+    def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
+        """Return where the schedules so far have ordered a set for one of these uses."""
+        return {where for each in self.schedules for where, use, _ in each.loops if use in usages}
+
+    def met_equal_sets(self) -> bool:
+        """Return whether two sets of the input shared an order only because they are equal."""
+        return any(len(each.iterated) > len(each.orders) for each in self.schedules)
 
 
-class SetView(frozenset[Any]):
-    """A frozenset that iterates as the current schedule says, as do the sets derived from it."""
-
-    __slots__ = ()
-
-    def __iter__(self) -> Iterator[Any]:
-        """Iterate in the schedule's order, or in sorted order if the caller cannot observe it."""
-        schedule = SCHEDULE.get()
-        members = [*frozenset.__iter__(self)]
-        # No orders are being explored, or there is only one.
-        if schedule is None or len(members) < 2:
-            return iter(members)
-        kinds = {*map(type, members)}
-        key = identity(self)
-        # Mixed or other types may lack a total order, so they are sorted by their encodings.
-        members.sort(key=None if kinds in ({int}, {str}) else identity)
-        usage = usage_in(sys._getframe(1), members)
-        # The caller is an expression such as `sorted(members)`, so one order is enough.
-        if usage is Usage.AGGREGATE:
-            return iter(members)
-        schedule.only_broadcasts &= usage is Usage.BROADCAST
-        return schedule.iterate(key, members)
-
-    def __repr__(self) -> str:
-        # The inherited method does not call `__iter__` in every version of Python.
-        return f"frozenset({{{', '.join(map(repr, self))}}})" if self else "frozenset()"
+def sample_warning(places: Iterable[str]) -> str:
+    return (
+        f"a set is iterated at {format_places(sorted(places))}, and only some of its orders were"
+        " tried; iterate over sorted(...)"
+    )
 
 
-def deriving(name: str) -> Callable[..., Any]:
-    """Wrap the frozenset method `name` so that it returns a SetView."""
-    method = getattr(frozenset, name)
-
-    def derive(*operands: Any) -> Any:
-        result = method(*operands)
-        return result if result is NotImplemented else SetView(result)
-
-    return derive
+def note_sampled(places: set[str]) -> None:
+    if (sampled := SAMPLED.get()) is not None:
+        sampled |= places
 
 
-DERIVING_METHODS = (
-    *("union", "intersection", "difference", "symmetric_difference", "copy"),
-    *(f"__{side}{operator}__" for side in ("", "r") for operator in ("or", "and", "sub", "xor")),
-)
-for _name in DERIVING_METHODS:
-    setattr(SetView, _name, deriving(_name))
-SetView.__name__ = "frozenset"  # as repr() and error messages show it
-encoders[SetView] = encoders[frozenset]
+def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False) -> Any:
+    """Return `value` with its sets replaced by views, or back. No constructor of the user's runs.
 
-
-def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
-    """Return `value` with each frozenset as a `target`. No constructor of the user's is called.
-
-    `target` is frozenset or SetView. Containers and objects that hold sets are copied. A cyclic
-    value, or one that compares by address, is returned as it is. `is_node` marks `value` as a node,
-    which is copied even then.
+    `target` is CHOICE_SETS or PLAIN_SETS. Containers and objects that hold sets are copied. A
+    cyclic value, or one that compares by address, is returned as it is. `is_node` marks `value` as
+    a node, which is copied even then.
     """
     kind: Any = type(value)
     if kind in SCALARS:
         return value
     if not is_node:
         encoding = identity(value)
-        # The encoding marks a back-reference in this way, and each frozenset with SET.
+        # The encoding marks a back-reference in this way, and each set with SET.
         is_cyclic = f"{MUTABLE}^" in encoding
         if SET not in encoding or is_cyclic or kind.__eq__ is object.__eq__:
             return value
-        if kind is frozenset or kind is SetView:
+        base: Any = PLAIN_SETS.get(kind, kind)
+        if base in CHOICE_SETS:
+            convert = target.get(kind, kind)
             if encoding.count(SET) == 1:  # no sets inside this one
-                return target(value)
-            return target([convert_sets(part, target) for part in frozenset.__iter__(value)])
+                return convert(value)
+            return convert([convert_sets(part, target) for part in base.__iter__(value)])
         if kind is tuple or kind is list:
             return kind([convert_sets(part, target) for part in value])
         if kind is dict:
@@ -171,20 +195,54 @@ def convert_sets(value: Any, target: type, is_node: bool = False) -> Any:
 
 
 def node_view(node: Any) -> Any:
-    """Return a node with SetViews. An immutable one is converted once for all its inputs."""
+    """Return a node whose sets are views. An immutable one is converted once for all inputs."""
     kind: Any = type(node)
     is_mutable = MUTABLE in node_identity(node) or kind.__eq__ is object.__eq__
-    return convert_sets(node, SetView, is_node=True) if is_mutable else cached_view(node)
+    return convert_sets(node, CHOICE_SETS, is_node=True) if is_mutable else cached_view(node)
 
 
 cached_view: Callable[[Any], Any] = memoize(
-    partial(convert_sets, target=SetView, is_node=True), MAX_CACHED_VIEWS
+    partial(convert_sets, target=CHOICE_SETS, is_node=True), MAX_CACHED_VIEWS
 )
+
+
+def property_view(name: str, node: Any) -> Any:
+    """Return a frozen node as a property sees it. Equal nodes of other names share no view."""
+    encoding = node_identity(node)
+    if SET not in encoding:
+        return node
+    if (name, encoding) not in property_views:
+        if len(property_views) >= MAX_CACHED_VIEWS:
+            property_views.clear()
+        property_views[name, encoding] = convert_sets(node, CHOICE_SETS, is_node=True)
+    return property_views[name, encoding]
+
+
+property_views: dict[tuple[str, str], Any] = {}
+
+
+def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
+    """Return the result of a property on views, from an order in which it is True, or is not.
+
+    `seeks_true` says which of the two counts if both occur. If it is None, that gives a warning.
+    """
+    first = Schedule(separates_equal=True, is_property=True)
+    result = first.run(call)
+    if first.widths and (result is True) is not seeks_true:
+        enumeration = Enumeration(first)
+        for schedule in enumeration:
+            if ((other := schedule.run(call)) is True) is not (result is True):
+                if seeks_true is not None:
+                    return other
+                note_sampled(enumeration.places())
+                break
+    return result
 
 
 class Orders(NamedTuple, Generic[T]):
     results: list[T]  # the first is that of the sorted order
     is_complete: bool
+    places: set[str]  # where a set was ordered, as "file:line"
 
 
 def try_orders(
@@ -198,24 +256,27 @@ def try_orders(
     first = Schedule()
     results = [first.run(call)]
     if not first.widths:  # no order had to be chosen
-        return Orders(results, True)
+        return Orders(results, True, set())
+    enumeration = Enumeration(first)
     # With one or two choices, trying every order is no dearer than the two probes.
-    if is_broadcast and first.only_broadcasts and len(first.widths) > 2:
+    if is_broadcast and first.only_broadcasts() and len(first.widths) > 2:
         probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
         results += [probe.run(call) for probe in probes]
-        if all(probe.only_broadcasts for probe in probes) and is_broadcast(results):
-            return Orders(results, True)
-    schedule = first.successor()
-    size = max(first.widths, default=0)  # of the largest set that was iterated
-    for _ in range(max(MAX_ORDERS, size)):
-        if schedule is None:
-            return Orders(results, True)
-        results.append(schedule.run(call))
-        schedule = schedule.successor()
-    # Too many orders: add each rotation, forwards and backwards, so that each member leads once.
-    for rotation in range(size):
-        results += [Schedule([], rotation, flag).run(call) for flag in (False, True)]
-    return Orders(results, False)
+        if all(probe.only_broadcasts() for probe in probes) and is_broadcast(results):
+            return Orders(results, True, enumeration.places())
+    results += [schedule.run(call) for schedule in enumeration]
+    # Equal sets may have been built differently. These results come last, to keep the numbers of
+    # the others.
+    if enumeration.met_equal_sets():
+        results += results_in_any_order(call, Schedule(separates_equal=True))
+    return Orders(results, enumeration.is_complete, enumeration.places())
+
+
+def results_in_any_order(call: Callable[[], T], first: Schedule) -> Iterator[T]:
+    """Yield the result of `call` under the schedule `first`, and under each that follows it."""
+    yield first.run(call)
+    if first.widths:
+        yield from (schedule.run(call) for schedule in Enumeration(first))
 
 
 def order_error(where: object, reason: str) -> ModelError:
@@ -233,13 +294,13 @@ def call_order_free(
     """
     if SET not in identity(value):
         return function(value)
-    call = partial(function, convert_sets(value, SetView))
-    result: T = convert_sets(single_result(where, call, key), frozenset)
+    call = partial(function, convert_sets(value, CHOICE_SETS))
+    result: T = convert_sets(single_result(where, call, key), PLAIN_SETS)
     return result
 
 
 def single_result(where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
-    """Return the result of a call on SetViews. Raises ModelError if its `key` depends on order."""
+    """Return the result of a call on views. Raises ModelError if its `key` depends on order."""
     results = try_orders(call).results
     if results[1:] and len({*map(key, results)}) > 1:
         raise order_error(where, "but must have a single result")

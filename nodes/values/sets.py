@@ -1,72 +1,104 @@
-"""Sets whose iteration order is a nondeterministic choice of the running handler."""
+"""Sets whose iteration order is a nondeterministic choice of the running call.
+
+The order of a set depends on PYTHONHASHSEED and on how the set was built, and neither is part of
+the state. Handlers, properties and moves therefore get *views*: subclasses of set and frozenset
+that ask the current `SetOrders` for each next member. Taking one member out of n thus costs n runs,
+and only a complete iteration costs n!.
+
+A class node's orders are among the choices of its script (`ScriptedOrders`). Any other code is
+simply called once per order (`set_order.py`). Sets that are not views are left to
+`analysis/set_flow.py`, which finds the places to warn of.
+"""
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Hashable, Iterator
+from contextvars import ContextVar
 from copy import deepcopy
 from types import FrameType
-from typing import Any
+from typing import Any, TypeVar
 
+from roamcheck.nodes.analysis.origins import location, origin_of
 from roamcheck.nodes.analysis.set_usage import Usage, is_only_displayed, usage_in
-from roamcheck.nodes.class_node import CURRENT, Effects
 
-from .freezing import SUBSTITUTES
-from .set_order import DERIVING_METHODS
+from .identity import encoders, identity
 
-MAX_PERMUTED = 4  # a larger set is iterated in each rotation, and reversed
+T = TypeVar("T")
+MAX_PERMUTED = 4  # in a class node, a larger set is iterated in each rotation, and reversed
+DERIVING_METHODS = (
+    *("union", "intersection", "difference", "symmetric_difference", "copy"),
+    *(f"__{side}{operator}__" for side in ("", "r") for operator in ("or", "and", "sub", "xor")),
+)
 
 
-class SetOrders:
-    """The iteration orders chosen during one call. An unchanged set keeps its order.
+class SetOrders(ABC):
+    """The iteration orders during one run of a call. An unchanged set keeps its order."""
 
-    `pick(n)` makes a nondeterministic choice below n. `unguarded(f, *args)` calls `f` without the
-    purity guards, which would otherwise see it read source files. `effects` supplies a sort key
-    that is the same in every process.
-    """
+    is_property = False  # then only a verdict leaves the call
 
-    def __init__(
-        self, effects: Effects, pick: Callable[[int], int], unguarded: Callable[..., Any]
-    ) -> None:
-        self.effects = effects
-        self.pick = pick
-        self.unguarded = unguarded
-        # By the addresses of a set and its members: the set, the order so far, and the rest.
-        self.orders: dict[tuple[int, ...], tuple[Any, list[Any], list[Any]]] = {}
-        self.is_sampled = False  # whether some orders of a large set were left out
+    def __init__(self) -> None:
+        # By `key`: the set, the members in the order chosen so far, and the remaining ones.
+        self.orders: dict[Hashable, tuple[Any, list[Any], list[Any]]] = {}
+        # Each iteration for which an order was chosen: its "file:line", its kind, the set's size.
+        self.loops: set[tuple[str, Usage, int]] = set()
 
-    def iterate(self, source: Any, members: list[Any], caller: FrameType | None) -> Iterator[Any]:
+    @abstractmethod
+    def pick(self, count: int) -> int:
+        """Make a nondeterministic choice below `count`."""
+
+    @abstractmethod
+    def sort_key(self, member: Any) -> str:
+        """Return a key that is the same in every process."""
+
+    @abstractmethod
+    def key(self, source: Any, members: list[Any]) -> Hashable:
+        """Return what two sets must share to be iterated in the same order."""
+
+    @abstractmethod
+    def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
+        """Split a set's sorted members into those in a fixed order, and those to pick from."""
+
+    def on_derived(self, result: Any, source: Any) -> None:  # noqa: B027  # optional
+        """Learn that the set `result` was computed from `source`."""
+
+    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
+        """Call a function that reads source files, which the purity guards must not see."""
+        return function(*arguments)
+
+    def run(self, call: Callable[[], T]) -> T:
+        """Return `call()`, with views iterating in these orders."""
+        token = ORDERS.set(self)
+        try:
+            return call()
+        finally:
+            ORDERS.reset(token)
+
+    def iterate(
+        self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
+    ) -> Iterator[Any]:
         """Return an iterator over `members`, the content of the set `source`.
 
-        `caller` is the frame that iterates, if known. No order is chosen if it cannot observe one,
-        as in `sorted(source)`. A set of more than MAX_PERMUTED members gets only a sample of its
-        orders.
+        If `is_loop`, the frame `caller` iterates by itself and not through `pop` or `repr`. Then no
+        order is chosen if it cannot observe one, as in `sorted(source)`.
         """
         kinds = {*map(type, members)}
-        members.sort(key=None if kinds in ({int}, {str}) else self.effects.sort_key)
-        if caller is not None and self.unguarded(usage_in, caller, members) is Usage.AGGREGATE:
+        # Mixed or other types may lack a total order.
+        members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
+        usage = Usage.UNKNOWN
+        if is_loop:
+            usage = self.unguarded(usage_in, caller, members, self.is_property)
+        if usage is Usage.FREE:
             return iter(members)
-        # With the members in the key, a set that has changed gets a new order.
-        key = id(source), *map(id, members)
+        self.loops.add((self.unguarded(place_of, caller), usage, len(members)))
+        key = self.key(source, members)
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
-            if len(members) > MAX_PERMUTED:
-                self.orders[key] = source, self.rotated(members), []
-            else:
-                self.orders[key] = source, [], members
-        return self.in_chosen_order(*self.orders[key])
-
-    def rotated(self, members: list[Any]) -> list[Any]:
-        """Choose one of the rotations of `members`, or their reverse."""
-        self.is_sampled = True
-        start = self.pick(len(members) + 1)
-        return members[::-1] if start == len(members) else members[start:] + members[:start]
+            self.orders[key] = source, *self.arrange(members)
+        return self.in_chosen_order(source, *self.orders[key][1:])
 
     def in_chosen_order(self, source: Any, chosen: list[Any], rest: list[Any]) -> Iterator[Any]:
-        """Choose each member only when it is needed, so that taking one costs n runs, not n!.
-
-        `chosen` has the members of the set `source` whose order is fixed, and `rest` has the
-        others. Both lists are shared by all loops over that set.
-        """
+        """Pick each member only when it is needed. All loops over `source` share both lists."""
         size = len(chosen) + len(rest)
         for position in range(size):
             if position == len(chosen):
@@ -76,44 +108,100 @@ class SetOrders:
                 raise RuntimeError("Set changed size during iteration")
 
 
-def choice_set(base: Any) -> type:
+ORDERS: ContextVar[SetOrders | None] = ContextVar("set orders", default=None)
+
+
+class ScriptedOrders(SetOrders):
+    """The orders during one run of a class node's handler, which supplies the three functions."""
+
+    def __init__(
+        self,
+        pick: Callable[[int], int],
+        sort_key: Callable[[Any], str],
+        unguarded: Callable[..., Any],
+    ) -> None:
+        super().__init__()
+        self.script_pick = pick
+        self.frozen_key = sort_key
+        self.pause_guards = unguarded
+
+    def pick(self, count: int) -> int:
+        return self.script_pick(count)
+
+    def sort_key(self, member: Any) -> str:
+        return self.frozen_key(member)
+
+    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
+        result: T = self.pause_guards(function, *arguments)
+        return result
+
+    def key(self, source: Any, members: list[Any]) -> Hashable:
+        # With the members in the key, a set that has changed gets a new order.
+        return id(source), *map(id, members)
+
+    def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
+        if len(members) <= MAX_PERMUTED:
+            return [], members
+        start = self.pick(len(members) + 1)
+        return (members[::-1] if start == len(members) else members[start:] + members[:start]), []
+
+    def sampled(self) -> set[tuple[str, Usage]]:
+        """Return the place and kind of each iteration that gets only some of its orders."""
+        return {(place, usage) for place, usage, size in self.loops if size > MAX_PERMUTED}
+
+
+def place_of(frame: FrameType) -> str:
+    """Return "file:line" of the innermost code under test, which may have called `frame`."""
+    while frame.f_back and not (
+        origin_of(frame.f_globals).is_checked and frame.f_code.co_filename != "<string>"
+    ):
+        frame = frame.f_back
+    return location(frame.f_code, frame.f_lineno)
+
+
+def view_class(base: Any) -> Any:
     """Return a subclass of set or frozenset that iterates as the current call chooses."""
 
-    def members_of(self: Any, caller: FrameType | None) -> Any:
-        """Iterate in the order that the running handler chooses; outside one, natively."""
-        orders = getattr(CURRENT.get(), "set_orders", None)
+    def members_of(self: Any, is_loop: bool) -> Any:
+        """Iterate for the caller of the calling method. Outside a call, the order is native."""
+        orders = ORDERS.get()
         if orders is None or len(self) < 2:
             return base.__iter__(self)
-        return orders.iterate(self, [*base.__iter__(self)], caller)
+        return orders.iterate(self, [*base.__iter__(self)], sys._getframe(2), is_loop)
 
     def pop(self: Any) -> Any:
-        for member in members_of(self, None):
+        for member in members_of(self, is_loop=False):
             self.remove(member)
             return member
         return base.pop(self)  # raises KeyError
 
     def derived(method: Callable[..., Any]) -> Callable[..., Any]:
-        """Wrap a method such as `union`, so that its result is a choice set too."""
+        """Wrap a method such as `union`, so that its result is a view too."""
 
-        def derive(*operands: Any) -> Any:
-            result = method(*operands)
-            return result if result is NotImplemented else kind(result)
+        def derive(self: Any, *operands: Any) -> Any:
+            result = method(self, *operands)
+            if result is NotImplemented:
+                return result
+            result = kind(result)
+            if (orders := ORDERS.get()) is not None:
+                orders.on_derived(result, self)
+            return result
 
         return derive
 
     def text(self: Any) -> str:
-        """Show the members in the chosen order if a handler may keep the text; else sorted."""
-        orders = getattr(CURRENT.get(), "set_orders", None)
+        """Show the members in the chosen order if the caller may keep the text; else sorted."""
+        orders = ORDERS.get()
         if orders is None or orders.unguarded(is_only_displayed, sys._getframe(1)):
             parts = sorted(map(repr, base.__iter__(self)))
         else:
-            parts = [*map(repr, members_of(self, None))]
+            parts = [*map(repr, members_of(self, is_loop=False))]
         inside = f"{{{', '.join(parts)}}}" if self else ""
         return inside if base is set and self else f"{base.__name__}({inside})"
 
     namespace: dict[str, Any] = {name: derived(getattr(base, name)) for name in DERIVING_METHODS}
     namespace |= {
-        "__iter__": lambda self: members_of(self, sys._getframe(1)),
+        "__iter__": lambda self: members_of(self, is_loop=True),
         "__reduce__": lambda self: (base, ([*self],)),
         "__deepcopy__": lambda self, memo: kind(deepcopy([*base.__iter__(self)], memo)),
         "__copy__": lambda self: kind(self),
@@ -121,8 +209,12 @@ def choice_set(base: Any) -> type:
         "__slots__": (),
     }
     kind: type = type(base.__name__, (base,), namespace | ({"pop": pop} if base is set else {}))
-    SUBSTITUTES[kind] = base
     return kind
 
 
-CHOICE_SETS: dict[type, type] = {base: choice_set(base) for base in (set, frozenset)}
+SetView = view_class(frozenset)
+# By built-in type, the class that takes its place; and the reverse.
+CHOICE_SETS: dict[type, type] = {set: view_class(set), frozenset: SetView}
+PLAIN_SETS: dict[type, type] = {view: base for base, view in CHOICE_SETS.items()}
+encoders[SetView] = encoders[frozenset]
+encoders[CHOICE_SETS[set]] = lambda view: identity(set(view))

@@ -184,4 +184,4 @@ def test_set_order_is_explored_or_reported_in_every_handler(event, member):
         outcome = "violated" if result[never_picked].failed else str(result.warnings)
     except ModelError as error:
         outcome = str(error)
-    assert outcome == "violated" or "order of a set" in outcome
+    assert outcome == "violated" or "order of a set" in outcome or "its orders" in outcome

@@ -19,7 +19,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.forms import NATIVE, OBJECT, REFERENCE, TUPLE, form_bytes
 from roamcheck.nodes.values.identity import ExactTuple, is_same
-from roamcheck.nodes.values.set_order import SetView
+from roamcheck.nodes.values.sets import SetView
 
 Pair = namedtuple("Pair", "left right")
 Level = enum.IntEnum("Level", "LOW HIGH")

@@ -1,0 +1,70 @@
+"""Warn of the set orders and hash values that a network's code may depend on unnoticed."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator
+from inspect import unwrap
+from typing import Any
+
+from roamcheck.model.network import Network, Tell
+from roamcheck.nodes.analysis.reachability import Scan
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.values.set_order import convert_sets, node_view
+from roamcheck.nodes.values.sets import CHOICE_SETS
+
+from .guards import function_moves, property_functions
+
+
+def set_warnings(
+    network: Network,
+    class_nodes: Iterable[object] = (),
+    class_scan: Scan | None = None,
+    executed: Container[int] = (),
+    keeps_sets: bool = False,
+) -> Iterator[str]:
+    """Yield the warnings for all handlers, properties and function moves.
+
+    `class_nodes` are the initial class nodes as their handlers get them, and `class_scan` has the
+    code that they can reach. `executed` has the addresses of the code that they have run. With
+    `keeps_sets`, one of them keeps ordinary sets from call to call.
+    """
+    from roamcheck.nodes.guards.holes import find_order_holes  # slow to import
+
+    nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
+    frozen = [node for node in nodes if not isinstance(node, Blueprint)]
+    messages = [move.message for move in network.all_moves() if isinstance(move, Tell)]
+    properties: list[Any] = [*filter(None, property_functions(network))]
+    scan = Scan(is_harmless=lambda path: False)
+    if class_scan is not None:
+        scan.visited |= class_scan.visited
+        scan.code |= class_scan.code
+    scan.add("", (*frozen, *messages, *function_moves(network), *properties, network.ground))
+    inputs = [*class_nodes, *map(node_view, frozen), convert_sets(network.ground, CHOICE_SETS)]
+    if class_scan is None:  # else they are copied for each delivery
+        inputs += [convert_sets(message, CHOICE_SETS) for message in messages]
+    functions = [unwrap(getattr(function, "func", function)) for function in properties]
+    return find_order_holes(
+        scan,
+        executed=executed,
+        watched=() if class_scan is None else class_scan.code,
+        inputs=inputs,
+        properties=[getattr(function, "__code__", None) for function in functions],
+        keeps_sets=keeps_sets,
+        observes_sends=observes_send_order(network),
+    )
+
+
+def observes_send_order(network: Network) -> bool:
+    """Return whether anything can see the order of one handler's sends to different nodes.
+
+    A `sent` or `returned` handler can, since it is called for one send after another. So can a
+    network with `at_once` deliveries, which happen within the sender's step.
+    """
+    kinds = {
+        node.kind if isinstance(node, Blueprint) else type(node)
+        for nodes in network.initial_nodes()
+        for node in nodes.values()
+    }
+    return bool(network.at_once) or any(
+        callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
+    )

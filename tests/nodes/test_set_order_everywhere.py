@@ -1,0 +1,299 @@
+"""In every kind of code, a use of a set's order is explored or located in a warning."""
+
+import itertools
+import linecache
+import sys
+from textwrap import indent
+from types import ModuleType
+
+import pytest
+
+import roamcheck
+from roamcheck import ModelError
+
+PRELUDE = """\
+import functools, json, logging
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
+from roamcheck import Change, Network, Node, Tell
+LOG = logging.getLogger(__name__)
+KINDS = frozenset("xyz")
+TABLE = {"x": 1, "y": 2, "z": 3}
+WEIGHTS = {"x": 0.1, "y": 0.2, "z": 0.3}
+ONES = {"x": 1, "y": True, "z": 0}
+PAIRS = {"x": (0, 0), "y": (1, None), "z": (1, 2)}
+PARTIAL = {"x": True}
+@dataclass(order=True, frozen=True)
+class Offer:
+    ballot: int
+    value: str = field(compare=False)
+OFFERS = {"x": Offer(1, "commit"), "y": Offer(1, "abort"), "z": Offer(0, "none")}
+class Box(NamedTuple):
+    items: Any
+    other: Any = ()
+CONFIG = Box({"x", "y"})
+def pair(): return {"x", "y"}
+def size(items): return len(items)
+"""
+# In each model, `compute` gets a stored set. `same` fails if two calls can give different results.
+MODELS = {
+    "frozen node": """
+@dataclass(frozen=True)
+class Subject:
+    members: frozenset
+    result: Any = None
+    def receive(self, sender, message):
+        return replace(self, result=repr(compute(self.members)))
+def same(a, b): return None in (a.result, b.result) or a.result == b.result
+def network():
+    nodes = dict(a=Subject(frozenset(MEMBERS)), b=Subject(frozenset(MEMBERS)))
+    return Network(nodes, moves=[Tell("a", 0), Tell("b", 0)], always=[same])
+""",
+    "class node": """
+class Subject(Node):
+    def __init__(self):
+        self.members = set(MEMBERS)
+        self.result = None
+    def receive(self, sender, message):
+        self.result = repr(compute(self.members))
+def same(a, b): return None in (a.result, b.result) or a.result == b.result
+def network():
+    nodes = dict(a=Subject(), b=Subject())
+    return Network(nodes, moves=[Tell("a", 0), Tell("b", 0)], always=[same])
+""",
+    "message": """
+@dataclass(frozen=True)
+class Subject:
+    result: Any = None
+    def receive(self, sender, message):
+        return replace(self, result=repr(compute(message[0])))
+class Sender(Node):
+    def start(self): self.broadcast(["a", "b"], [set(MEMBERS)])
+def same(a, b): return None in (a.result, b.result) or a.result == b.result
+def network(): return Network(dict(a=Subject(), b=Subject(), c=Sender()), always=[same])
+""",
+    "property of frozen nodes": """
+@dataclass(frozen=True)
+class Subject:
+    members: frozenset
+    def receive(self, sender, message): return self
+def same(a, net): return repr(compute(a.members)) == repr(compute(net.nodes["b"].members))
+def network(): return Network(dict.fromkeys("ab", Subject(frozenset(MEMBERS))), always=[same])
+""",
+    "property of class nodes": """
+class Subject(Node):
+    def __init__(self): self.members = set(MEMBERS)
+    def receive(self, sender, message): pass
+def same(a, b): return repr(compute(a.members)) == repr(compute(b.members))
+def network(): return Network(dict(a=Subject(), b=Subject()), always=[same])
+""",
+    "move": """
+@dataclass(frozen=True)
+class Subject:
+    def receive(self, sender, message): return self
+def move(ground): return Change(tells=[("a", repr(compute(ground)))])
+def same(a): return True
+def network():
+    return Network(dict(a=Subject()), moves=[move], ground=frozenset(MEMBERS), always=[same])
+""",
+}
+EXPLORED = [
+    "return next(iter(s))",
+    "return next(iter(s - {'x'}))",
+    "return list(s)",
+    "return max(s, key=len)",
+    "return max(OFFERS[p] for p in s).value",
+    "return sorted([OFFERS[p] for p in s])[-1].value",
+    "return max(ONES[p] for p in s)",
+    "return max({ONES[p] for p in s})",
+    "return sum(1e308 if p != 'z' else -1e308 for p in s)",
+    "try: return any(PARTIAL[p] for p in s)\nexcept KeyError: return 'error'",
+    "try: return min(PAIRS[p] for p in s)\nexcept TypeError: return 'error'",
+    "seen = defaultdict(int)\nsum(seen[p] for p in s)\nreturn next(iter(seen))",
+    "seen = []\nany(seen.append(p) for p in s)\nreturn seen",
+    "for p in s:\n    if p != 'x': return f'{p}'",
+    "for p in s:\n    if p != 'x': continue\nreturn p",
+    "return str(s)",
+    "return f'{s}'",
+    "return repr([s])",
+]
+# The last line is the one to name.
+WARNED = [
+    "return hash('key') % 64",
+    "return sorted('ab', key=hash)",
+    "return next(iter({'x', 'y'}))",
+    "return list({p for p in s})",
+    "return set(s).pop()",
+    "return tuple(frozenset(s))",
+    "return [*({'w'} | KINDS)]",
+    "return [*(KINDS - s)]",
+    "return [p for p in TABLE.keys() - {'x'}]",
+    "keys = TABLE.keys()\nreturn list(keys & KINDS)",
+    "return tuple(KINDS)",
+    "return tuple(CONFIG.items)",
+    "return [*pair()]",
+    "p, q = frozenset('ab')",
+    "x = set()\nx.update('ab')\nreturn ''.join(x)",
+    "x = frozenset()\nfor p in 'ab': x |= {p}\nreturn list(x)",
+    "x = []\nif s: x = {1, 2}\nreturn list(x)",
+    "x = {1, 2}\ntry: x = TABLE['w']\nexcept KeyError: return list(x)",
+    "x = defaultdict(set)\nx[0].update('ab')\nreturn list(x[0])",
+    "x = defaultdict(lambda: set())\nx[0].update('ab')\nreturn list(x[0])",
+    "for k, v in {0: {1, 2}}.items(): return list(v)",
+    "for i, v in enumerate([{1, 2}]): return list(v)",
+    "return [list(v) for v in map(set, ['ab'])]",
+    "return list(Box({1, 2}).items)",
+    "return list(Box(0)._replace(other=set(s)).other)",
+    "match Box({1, 2}):\n    case Box(x): return list(x)",
+    "return list(functools.reduce(lambda a, b: a | b, [set('a'), set('b')]))",
+    "make = set\nreturn list(make('ab'))",
+    "def inner(): return set(s)\nreturn list(inner())",
+    "return [(p, 0) for p in KINDS][0]",
+    "return dict([(p, 0) for p in KINDS])",
+    "x = Counter()\nx.update(KINDS)",
+    "x = []\nx.extend(KINDS)",
+    "seen = []\nany(seen.append(p) for p in KINDS)",
+    "return max(set('ab'), key=len)",
+    "return max(OFFERS[p] for p in set('xy'))",
+    "return sum(WEIGHTS[p] for p in KINDS)",
+    "return f'{set(s)}'",
+    "return str([set('ab')])",
+    "return json.dumps({0: KINDS}, default=list)",
+]
+INNOCENT = """\
+LOG.debug(f"members: {s}")
+if not s:
+    text = f"none of {KINDS}"
+    raise ValueError(text)
+result = []
+for t in (s, set(s), KINDS, s | {"w"}, TABLE.keys() - s, {p for p in s}, pair()):
+    result += ["x" in t, len(t), size(t), sorted(t), t == s, t <= s, bool(t), min(t, default="")]
+    result += [all(size(p) for p in t), any(p == q for p in t for q in t), has_x(t)]
+    result += [sum(1 for p in t), sum(TABLE.get(p, 0) for p in t), sum(size(p) for p in t)]
+    result += [max((TABLE.get(p, 0) for p in t), default=0), len({(p, 1) for p in t})]
+    result += [sorted(p.upper() for p in t), [p for p in sorted(t)], sorted(map(str, t))]
+return result, list(Box(set(s), (1, 2)).other)"""
+HAS_X = "def has_x(t):\n    for p in t:\n        if p == 'x': return True\n    return False\n"
+serials = itertools.count()
+every_kind = pytest.mark.parametrize("kind", MODELS)
+
+
+@pytest.fixture
+def check(monkeypatch):
+    """Return a function that checks a source text, and gives the result and the file's name."""
+
+    def check_source(source):
+        module = ModuleType(f"case{next(serials)}")
+        file = module.__file__ = f"{module.__name__}.py"
+        monkeypatch.setitem(sys.modules, module.__name__, module)
+        monkeypatch.setitem(linecache.cache, file, (0, None, source.splitlines(True), file))
+        exec(compile(source, file, "exec"), vars(module))
+        return roamcheck.check(module.network()), file
+
+    return check_source
+
+
+def function(body):
+    return f"{PRELUDE}def compute(s):\n{indent(body, '    ')}\n"
+
+
+def model(kind, body, members="xyz"):
+    return f"{function(body)}{HAS_X}MEMBERS = {members!r}{MODELS[kind]}"
+
+
+def cases(bodies):
+    """Return each kind with each body. The fast tier runs every body once, on alternating kinds."""
+    return [
+        pytest.param(kind, body, marks=() if j % len(MODELS) == i else pytest.mark.integration)
+        for i, kind in enumerate(MODELS)
+        for j, body in enumerate(bodies)
+    ]
+
+
+@pytest.mark.parametrize(("kind", "body"), cases(EXPLORED))
+def test_stored_set_is_explored_in_every_order(kind, body, check):
+    if kind == "move":
+        with pytest.raises(ModelError, match="move depends on the iteration order of a set"):
+            check(model(kind, body))
+    else:
+        result, _ = check(model(kind, body))
+        assert result["same"].failed
+
+
+@pytest.mark.parametrize(("kind", "body"), cases(WARNED))
+def test_order_that_is_not_explored_is_located(kind, body, check):
+    result, file = check(model(kind, body))
+    assert f"{file}:{len(function(body).splitlines())}" in " ".join(result.warnings)
+
+
+@every_kind
+def test_set_with_too_many_orders_is_located(kind, check):
+    body = "return ''.join(s) == 'vxuzwy'"
+    result, file = check(model(kind, body, members="uvwxyz"))
+    (warning,) = result.warnings
+    assert f"{file}:{len(function(body).splitlines())}, and only some of its orders" in warning
+
+
+@pytest.mark.integration
+@every_kind
+@pytest.mark.parametrize("members", ["xy", "uvwxyz"])
+def test_use_that_is_free_of_order_gets_no_warning(kind, members, check):
+    result, _ = check(model(kind, INNOCENT, members))
+    assert (result.ok, [*result.warnings]) == (True, [])
+
+
+BROADCASTS = {
+    "comprehension": "return self, [(p, 0) for p in PEERS]",
+    "loop": "out = []\n        for p in PEERS: out += [(p, 0), (p, 1)]\n        return self, out",
+    "class loop": "for p in PEERS: self.send(p, 0)",
+    "class method": "self.broadcast(PEERS, 0)",
+}
+
+
+@pytest.mark.parametrize("form", BROADCASTS)
+@pytest.mark.parametrize("is_watched", [False, True])
+def test_broadcast_to_a_constant_set_warns_only_if_its_order_shows(form, is_watched, check):
+    header = "class A(Node)" if form.startswith("class") else "@dataclass(frozen=True)\nclass A"
+    result, _ = check(f"""{PRELUDE}PEERS = frozenset("bc")
+{header}:
+    def start(self):
+        {BROADCASTS[form]}
+@dataclass(frozen=True)
+class B:
+    def receive(self, sender, message): return self
+    {"def sent(self, sender, to, message): return self" * is_watched}
+def network(): return Network(dict(a=A(), b=B(), c=B()))
+""")
+    assert ["only one of its orders" in text for text in result.warnings] == [True] * is_watched
+
+
+@pytest.mark.parametrize(
+    "node",
+    [
+        "class A(Node):\n    def __init__(self): self.s = CONFIG.items",
+        "class A(Node):\n    ignore = ('n',)\n    def __init__(self): self.s = {1, 2}",
+        "class Peers(frozenset): pass\n@dataclass(frozen=True)\nclass A:\n    s: Any = Peers('xy')",
+    ],
+    ids=["constant", "rerun", "subclass"],
+)
+def test_stored_set_that_is_no_view_is_located(node, check):
+    source = f"{PRELUDE}{node}\n    def receive(self, sender, message): assert [*self.s][0]\n"
+    result, file = check(
+        f"{source}def network(): return Network(dict(a=A()), moves=[Tell('a', 0)])"
+    )
+    assert f"{file}:{len(source.splitlines())}" in " ".join(result.warnings)
+
+
+def test_equal_sets_may_have_different_orders(check):
+    source = model("frozen node", "return list(s[0]) == list(s[1])")
+    result, _ = check(source.replace("frozenset(MEMBERS)", "(frozenset('xy'), frozenset('yx'))"))
+    assert result["same"].failed
+
+
+def test_goal_is_reached_in_some_order_and_leads_to_warns(check):
+    source = model("property of frozen nodes", "return next(iter(s))")
+    source += "def last(a): return compute(a.members) == 'z'\n"
+    result, _ = check(source.replace("always=[same]", "sometimes=[last], leads_to=[(last, last)]"))
+    assert result["last"].status == "comes-about"
+    assert "only some of its orders" in " ".join(result.warnings)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import partial
 from itertools import product
 from typing import Any, NamedTuple
@@ -50,12 +50,17 @@ class DirectProperty:
         self.kind = kind
         self.functions = [Function.of(layout, func, kind) for func in funcs]
         # The parameters that range over the nodes of a class. The others are bound by name.
-        self.ranging = {
-            name: annotation
+        self.ranging: dict[str, list[type]] = {}
+        for function in self.functions:
+            for name, annotation in function.parameters.items():
+                if annotation is not None and name != "net" and name not in layout.nodes:
+                    self.ranging.setdefault(name, []).append(annotation)
+        # A function's own parameters get distinct nodes. A trigger and its response may share one.
+        self.groups = [
+            [position for position, name in enumerate(self.ranging) if name in function.parameters]
             for function in self.functions
-            for name, annotation in function.parameters.items()
-            if annotation is not None and name != "net" and name not in layout.nodes
-        }
+        ]
+        self.known: dict[tuple[type, ...], list[dict[str, str]]] = {}  # by the nodes' classes
 
     def is_flagged(self, state: Sequence[Any]) -> bool:
         """Return whether some choice of nodes fails, meets the goal, or awaits the response."""
@@ -69,16 +74,36 @@ class DirectProperty:
                 return True
         return False
 
-    def assignments(self, state: Sequence[Any]) -> Iterator[dict[str, str]]:
-        """Yield each way to give the ranging parameters distinct nodes of their classes."""
-        slot = self.layout.slot
+    def assignments(self, state: Sequence[Any]) -> list[dict[str, str]]:
+        """Return each way to give the ranging parameters nodes of their classes.
+
+        A node that has changed its class also counts as what it was at first.
+        """
+        if not self.ranging:
+            return [{}]
+        names = self.layout.nodes  # they occupy the first slots
+        classes = tuple([node_class(value.node) for value in state[: len(names)]])
+        if classes not in self.known:
+            initial = {(*map(node_class, map(n.get, names)),) for n in self.layout.initial_nodes}
+            at_first = set.intersection(*map(self.fitting, initial))
+            self.known[classes] = [
+                dict(zip(self.ranging, chosen, strict=True))
+                for chosen in sorted(self.fitting(classes) | at_first)
+            ]
+        return self.known[classes]
+
+    def fitting(self, classes: tuple[type, ...]) -> set[tuple[str, ...]]:
+        """Return the choices of nodes for the ranging parameters, if the nodes have `classes`."""
+        nodes = [*zip(self.layout.nodes, classes, strict=True)]
         options = [
-            [v for v in self.layout.nodes if issubclass(node_class(state[slot[v]].node), kind)]
-            for kind in self.ranging.values()
+            [name for name, actual in nodes if all(issubclass(actual, kind) for kind in kinds)]
+            for kinds in self.ranging.values()
         ]
-        for names in product(*options):
-            if len(set(names)) == len(names):
-                yield dict(zip(self.ranging, names, strict=True))
+        return {
+            chosen
+            for chosen in product(*options)
+            if all(len({chosen[n] for n in group}) == len(group) for group in self.groups)
+        }
 
     def call(self, function: Function, chosen: dict[str, str], state: Sequence[Any]) -> bool:
         layout = self.layout

@@ -14,7 +14,7 @@ from roamcheck.checker.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.interface import Model
 
 from .lockstep import MAX_LENGTH, Claims, Lockstep
-from .report import Audit
+from .report import Audit, Disagreement
 
 BASE_STEPS = 160  # about 50 ms
 PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
@@ -56,9 +56,9 @@ def audited(
     """
     if budget == 0 or not has_claim(result):
         return result
+    builder.verify()  # a search that has to be repeated needs no audit
     lockstep = None
     try:
-        builder.verify()  # a search that has to be repeated needs no audit
         lockstep = make_lockstep(result, builder, search)
         if lockstep is None:
             return result
@@ -66,13 +66,9 @@ def audited(
         max_length = min(2 * result.stats.depth + 10, MAX_LENGTH)
         found = lockstep.run(budget or default_budget(result.stats, lockstep.model), max_length)
     except KeyboardInterrupt:
-        if lockstep is None:
-            raise
-        audit = Audit(lockstep.agreed, lockstep.executor.has_live_objects, interrupted=True)
+        audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)
         return replace(result, audit=audit, stats=replace(result.stats, interrupted=True))
-    result = replace(
-        result, audit=Audit(lockstep.agreed, lockstep.executor.has_live_objects, found)
-    )
+    result = replace(result, audit=outcome(lockstep, found))
     if found is None:
         return result
     # That a goal is unreachable is a claim about all states too.
@@ -81,6 +77,10 @@ def audited(
         for name, prop in result.properties.items()
     }
     return replace(result, properties=properties).doubted(DISAGREES)
+
+
+def outcome(lockstep: Lockstep, found: Disagreement | None = None) -> Audit:
+    return Audit(lockstep.agreed, lockstep.executor.has_live_objects, found)
 
 
 def make_lockstep(

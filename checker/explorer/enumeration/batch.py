@@ -26,6 +26,8 @@ from roamcheck.spec.properties import PROPERTIES
 
 CHUNK_SIZE = 32  # scenarios per job sent to a worker
 
+AUDIT_STEPS = 20  # per scenario: thousands of small ones share one protocol
+
 
 @dataclass(frozen=True, slots=True)
 class BatchOptions:
@@ -65,7 +67,11 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
     """
     config = task.configure(scenario)
     options = EngineOptions(
-        task.max_states, task.max_depth, reduce=task.reduce, fingerprint_bits=task.fingerprint_bits
+        task.max_states,
+        task.max_depth,
+        reduce=task.reduce,
+        fingerprint_bits=task.fingerprint_bits,
+        audit=AUDIT_STEPS,
     )
     result = check_system(scenario_system(config, mutant=task.mutant), options=options)
     if result.stats.interrupted:

@@ -196,6 +196,26 @@ def test_legitimate_differences_raise_no_alarm(kind, invariant):
     assert result.audit.steps > 20
 
 
+class Retired(Node):
+    count = 9
+
+
+class Worker(Node):
+    count = 0
+
+    def receive(self, sender, message):
+        self.__class__ = Retired
+
+
+def test_a_class_parameter_keeps_a_node_that_has_left_the_class():
+    def is_young(worker: Worker):
+        return worker.count < 9
+
+    result = check(Network({"n": Worker()}, moves=[Tell("n", "retire")], within=is_young))
+    assert result.ok, result
+    assert result.stats.states == 1
+
+
 class Raising(Node):
     count = 0
 

@@ -46,7 +46,7 @@ class NetworkGuards:
             guards.verify()
 
     def warnings(self) -> list[str]:
-        found = (text for guards in self.in_use() for text in guards.trial_warnings())
+        found = (text for guards in self.in_use() for text in guards.warnings())
         return [*self.notes | dict.fromkeys(found)]
 
     def renewed(self) -> NetworkGuards:

@@ -16,6 +16,7 @@ from types import FunctionType, ModuleType
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from roamcheck.nodes.analysis.origins import Origin, module_name, module_origin, top_level
+from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.values.identity import SERIAL, is_standard, referents
 from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
@@ -63,6 +64,7 @@ class FunctionGuards(Guards):
         self.changed: list[Watch] = []  # on trial; each still has its original contents
         self.doubts: dict[str, str] = {}  # what is on trial, by the name that `harmless` takes
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
+        self.holes: dict[int, list[str]] = {}  # by how much code had run when they were sought
         self.tried_at = 0  # the number of calls at the last trial
 
     @property
@@ -190,11 +192,27 @@ class FunctionGuards(Guards):
             causes = "; ".join(self.doubts.values())
             self.refuse(record.where, f"depends on earlier calls ({causes}): {advice}")
 
-    def trial_warnings(self) -> Iterator[str]:
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning for what is on trial, and for what the profile hook cannot see."""
         yield from self.address_warnings()
         yield from (sample_warning([place]) for place in sorted(self.sampled_sets))
+        if not self.shared.traits.is_predictable:
+            yield from self.hidden_uses()
         for name, doubt in self.doubts.items():
             yield (
                 f"{doubt}, and only a sample of calls was tested for depending on that; if none"
                 f" does, add harmless=[{name!r}]"
             )
+
+    def hidden_uses(self) -> list[str]:
+        """Return the warnings about the environment, and about clocks that C code may call."""
+        from .holes import ENVIRON, INDIRECT, find_holes  # slow to import
+
+        if (progress := len(self.executed)) not in self.holes:
+            kinds = tuple(template.partition("{")[0] for template in (ENVIRON, INDIRECT))
+            # A property that names a node class leads to its handlers, which run with stubs.
+            classes = [v for v in self.shared.scan.visited.values() if issubclass(type(v), type)]
+            stubs = [name for kind in classes if issubclass(kind, Node) for name in kind.stubs]
+            found = find_holes(self.shared, self.executed, {*self.shared.harmless, *stubs})
+            self.holes = {progress: [text for text in found if text.startswith(kinds)]}
+        return self.holes[progress]

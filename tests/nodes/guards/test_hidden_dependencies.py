@@ -174,6 +174,13 @@ EXTERNAL = [
     ("", "socket.socketpair()", "socket.socketpair"),
 ]
 FILES = [("", "pathlib.Path(__file__).read_text()"), ("", "os.path.getsize(__file__)")]
+# The module's text, the code, and the warning.
+UNSEEN = [
+    ("", "if id(self) % 2: return False", "id() is used"),
+    ("", "if os.environ['GUARD_TEST']: return False", "os.environ is used"),
+    ("", "if os.getenv('GUARD_TEST'): return False", "os.environ is used"),
+    ("NOW = functools.partial(time.time)", "NOW()", "randomness or I/O"),
+]
 ORDINARY = [
     ("LOG = logging.getLogger('x')", "LOG.error('%s', n, stack_info=True)"),
     ("LOG = logging.getLogger('x')", "LOG.debug('%s in %s', time.time(), os.getpid())"),
@@ -275,10 +282,10 @@ def test_state_in_a_file_is_refused(run, kind):
         run(kind, module, "if n == 2: FLAG.touch()\nelif n < 2 and FLAG.exists(): return False")
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_use_of_an_address_gets_a_warning(run, kind):
-    (warning,) = run(kind, "", "if id(self) % 2: return False").warnings
-    assert "id() is used at case.py" in warning
+@pytest.mark.parametrize(("kind", "module", "body", "text"), cases(UNSEEN, KINDS))
+def test_dependency_that_cannot_be_watched_gets_a_warning(run, kind, module, body, text):
+    (warning,) = run(kind, module, body).warnings
+    assert f"{text} at case.py" in warning
 
 
 @pytest.mark.filterwarnings("ignore:old")

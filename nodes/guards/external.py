@@ -7,7 +7,6 @@ import datetime
 import io
 import linecache
 import logging
-import sys
 from functools import lru_cache
 from inspect import getattr_static
 from itertools import islice
@@ -119,8 +118,8 @@ def is_printer(function: ast.expr, scope: dict[str, Any]) -> bool:
     if isinstance(function.value, ast.Call):
         return lookup(function.value.func, scope) is logging.getLogger
     owner = lookup(function.value, scope)
-    is_logger = issubclass(type(owner), logging.Logger | logging.LoggerAdapter)
-    return is_logger or any(owner is known for known in (logging, sys.stdout, sys.stderr))
+    outputs = logging.Logger | logging.LoggerAdapter | io.TextIOWrapper
+    return owner is logging or issubclass(type(owner), outputs)
 
 
 def lookup(node: ast.expr, scope: dict[str, Any]) -> object:

@@ -39,7 +39,10 @@ Taint: TypeAlias = frozenset[tuple[str, ...]]
 Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
 
 MEMBER = "[]"
+FIRST = ".0"  # of a pair
+SECOND = ".1"
 RESULT = "()"
+STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
 BUILT = "built"  # a set that becomes a view once it is stored in a node
 FIXED = "fixed"  # one that never does, such as an instance of a subclass
 KEYS = "keys"  # a view of a dict, whose operators build a set
@@ -84,6 +87,22 @@ def followed(taint: Taint, step: str = MEMBER) -> Taint:
 def parts_of(taint: Taint) -> Taint:
     """Return the taint of any member or attribute, since a NamedTuple's fields are both."""
     return frozenset(path[1:] for path in taint if path[0] == MEMBER or path[0][0] == ".")
+
+
+def part_at(taint: Taint, index: object) -> Taint:
+    """Return the taint of the member at an index, leaving out the other half of a pair."""
+    other = {0: SECOND, 1: FIRST}.get(index) if type(index) is int else None
+    return parts_of(frozenset(path for path in taint if path[0] != other))
+
+
+def final_texts(node: ast.expr) -> list[ast.expr]:
+    """Return the f-strings that an expression may evaluate to."""
+    match node:
+        case ast.BoolOp(_, [*_, last]):
+            return final_texts(last)
+        case ast.IfExp(_, body, orelse):
+            return final_texts(body) + final_texts(orelse)
+    return [node] if isinstance(node, ast.JoinedStr) else []
 
 
 def is_set(taint: Taint) -> bool:
@@ -232,6 +251,8 @@ class SetFlow:
             self.summaries[key] = CLEAN, {}  # for recursive calls
             body = Body(self, function, dict(taints), depth)
             body.visit_block(function.body)
+            for closure in body.closures:  # it may capture variables that were assigned later
+                body.visit_closure(closure)
             self.summaries[key] = body.result, attributes_in(body.taints)
         return self.summaries[key]
 
@@ -277,6 +298,10 @@ class Body:
         self.taints = taints
         self.depth = depth
         self.result = CLEAN  # of all that was returned so far
+        self.closures: dict[ast.FunctionDef, None] = {}
+        self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
+        self.is_property = not depth and function.code in flow.properties
+        self.verdict_texts: list[ast.expr] = []  # these describe a violation, whatever they say
         self.loops = 0  # around the current statement
         self.is_displayed = False  # whether the current expression is an argument of a log call
 
@@ -319,6 +344,10 @@ class Body:
                 return self.visit_call(node, is_blind)
             case ast.Set(members):
                 return NEW_SET | self.visit_display(members, is_blind=True)
+            case ast.Tuple([first, second]) if ast.Starred not in (type(first), type(second)):
+                pair = wrapped(self.visit(first), FIRST)
+                taint = self.visit_result(second)  # perhaps the sends, after the node
+                return pair | wrapped(taint - {(SENDS,)}, SECOND) | (taint & {(SENDS,)})
             case ast.List(members) | ast.Tuple(members):
                 return self.visit_display(members, is_blind)
             case ast.SetComp() | ast.ListComp() | ast.DictComp() | ast.GeneratorExp():
@@ -337,9 +366,13 @@ class Body:
                 self.result |= wrapped(self.iterate(value, taint)) | (taint & {(SENDS,)})
             case ast.Subscript(value, index):
                 taint, _ = self.visit_all([value, index])
-                return taint if isinstance(index, ast.Slice) else parts_of(taint)
+                if isinstance(index, ast.Slice):
+                    return wrapped(parts_of(taint))
+                return part_at(taint, getattr(index, "value", None))
             case ast.BinOp(left, operator, right):
                 return self.visit_operator(left, operator, right)
+            case ast.JoinedStr() if node in self.verdict_texts:
+                pass
             case ast.FormattedValue(value):
                 self.format(value, self.visit(value))
             case ast.BoolOp(_, values):
@@ -382,6 +415,9 @@ class Body:
                 taint = self.visit_result(value)
                 for target in targets:
                     self.assign(target, taint)
+                    if isinstance(target, ast.Name) and isinstance(value, ast.Name):
+                        self.aliases.setdefault(target.id, []).append(value.id)
+                        self.aliases.setdefault(value.id, []).append(target.id)
             case ast.AnnAssign(target, _, value):
                 if value is not None:
                     self.assign(target, self.visit_result(value))
@@ -405,19 +441,25 @@ class Body:
                 # []: no case matches.
                 self.visit_branches([[], *([*filter(None, [c.guard]), *c.body] for c in cases)])
             case ast.Return(ast.expr() as value):
+                self.verdict_texts = final_texts(value) if self.is_property else []
                 taint = self.visit_result(value)
                 self.result |= taint
-            case ast.FunctionDef(name, _, body):
-                # It is visited here, where its closure is known.
-                inner = Body(self.flow, self.function, dict(self.taints), self.depth)
-                inner.visit_block(body)
-                self.taints[name] = wrapped(inner.result, RESULT)
+            case ast.FunctionDef():
+                self.closures[node] = None
+                self.visit_closure(node)
             case ast.Assert(test):
                 self.visit(test, is_blind=True)
             case ast.Raise():
                 pass  # the order can only affect the error's text
             case _:
                 self.visit_all(ast.iter_child_nodes(node))
+
+    def visit_closure(self, node: ast.FunctionDef) -> None:
+        """Visit a nested function with the present taints of the variables that it captures."""
+        inner = Body(self.flow, self.function, dict(self.taints), self.depth)
+        inner.is_property = False
+        inner.visit_block(node.body)
+        self.taints[node.name] = wrapped(inner.result, RESULT)
 
     def bind_pattern(self, pattern: ast.AST, taint: Taint) -> None:
         if name := getattr(pattern, "name", None):
@@ -453,15 +495,16 @@ class Body:
         self.loops -= 1
 
     def is_blind_loop(self, loop: ast.For) -> bool:
-        """Return whether a loop only searches, or only sends. Taints the lists that it fills."""
+        """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
         usage = classify_loop(loop, self.function.tree)
         parts = [part for statement in loop.body for part in ast.walk(statement)]
         calls = [p for p in parts if called_name(p) in self.flow.by_name and not is_sending(p)]
         if usage is Usage.UNKNOWN or any(map(self.flow.has_effects, calls)):
             return False
         if not isinstance(usage, Usage):
-            is_property = not self.depth and self.function.code in self.flow.properties
-            return is_property or not usage.returns_texts
+            return self.is_property or not usage.returns_texts
+        if usage is Usage.FOLD:
+            return True
         for part in parts:
             match part:
                 case ast.AugAssign(ast.Name(name)) | ast.Attribute(
@@ -557,6 +600,9 @@ class Body:
             return self.construct(kind, base, {} if name == "Change" else values, callees)
         entered = joined(self.enter(callee, receiver, arguments, keywords) for callee in callees)
         result = returned | entered
+        if callees and (stored := self.taints.pop(STORED, CLEAN)):
+            for argument in node.args:
+                self.store(argument, stored)
         if is_set(returned):  # `set(...)`, or a subclass
             return result | wrapped(parts_of(given))
         if name in DERIVING:
@@ -572,19 +618,35 @@ class Body:
         # An unknown function may call its arguments, and return their parts in any shape.
         if is_set(given) and not is_blind:
             self.report(node)
-        made = followed(given, RESULT)
-        parts = parts_of(given) | made
-        if any(isinstance(argument, ast.Lambda) for argument in node.args) and holds_set(
-            parts_of(given)
-        ):
-            self.report(node)
+        parts = parts_of(given) | followed(given, RESULT)
+        parts |= self.visit_callbacks(node, parts_of(given))
         if name in ("next", "min", "max", "choose", "reduce", "sum"):
             return result | parts
-        if name in ("zip", "enumerate", "product", "combinations", "permutations", "pairwise"):
+        if name == "enumerate":
+            return wrapped(wrapped(parts, SECOND))
+        if name in ("zip", "product", "combinations", "permutations", "pairwise"):
             return wrapped(wrapped(parts))
         if name == "dict":
             parts |= parts_of(parts) | joined(keywords.values())
         return result | wrapped(parts) | (given & {(SENDS,)})
+
+    def visit_callbacks(self, node: ast.Call, members: Taint) -> Taint:
+        """Visit the functions that a call such as `map` applies to members with this taint."""
+        callbacks = [keyword.value for keyword in node.keywords if keyword.arg == "key"]
+        callbacks += [argument for argument in node.args if isinstance(argument, ast.Lambda)]
+        callbacks += node.args[:1] if called_name(node) in ("map", "filter", "reduce") else ()
+        outer = self.taints
+        result = CLEAN
+        for callback in callbacks if members else ():
+            if isinstance(callback, ast.Lambda):
+                self.taints = outer | {parameter.arg: members for parameter in callback.args.args}
+                result |= self.visit(callback.body)
+            else:
+                self.taints = outer | {MEMBER: members}
+                call = ast.Call(callback, [ast.Name(MEMBER)], [])
+                result |= self.visit(ast.fix_missing_locations(ast.copy_location(call, node)))
+        self.taints = outer
+        return CLEAN if called_name(node) in ORDERING | {"filter"} else result
 
     def is_blind_call(self, node: ast.Call, has_blind_consumer: bool) -> bool:
         """Return whether the order of a call's arguments cannot show in its consumer."""
@@ -651,8 +713,12 @@ class Body:
         if method == "values":
             return wrapped(followed(taint))
         if method in ("keys", "items"):  # a value is inside a (key, value) pair
-            return wrapped(wrapped(followed(taint))) | {(KEYS,)}
+            values = wrapped(followed(taint), SECOND) if method == "items" else CLEAN
+            return wrapped(values) | {(KEYS,)}
         if method in ("extend", "update"):
+            match owner:  # the empty default gets several members
+                case ast.Call(ast.Attribute(table, "setdefault"), [_, empty]):
+                    self.store(table, wrapped(self.visit(empty)))
             # A dict keeps the order of its update, but only a set is updated from a set.
             is_blind = method == "update" and not self.is_mapping(owner)
             self.store(owner, wrapped(self.iterate(node, given, is_blind)) | (given & {(SENDS,)}))
@@ -743,8 +809,9 @@ class Body:
                     self.assign(parts[0], member)
                     self.assign(parts[1], member | {(SENDS,)})
                     return
-                for part in parts:
-                    self.assign(part, member)
+                for index, part in enumerate(parts):
+                    is_pair = len(parts) == 2 and not isinstance(part, ast.Starred)
+                    self.assign(part, part_at(taint, index) if is_pair else member)
         if (SENDS,) in taint:
             self.report(target)
 
@@ -752,3 +819,8 @@ class Body:
         """Add to the taint of a container that is changed in place."""
         if taint:
             self.assign(container, self.visit_result(container) | taint)
+        if taint and isinstance(container, ast.Name):
+            if container.id in (parameter.arg for parameter in self.function.tree.args.args):
+                self.taints[STORED] = self.taints.get(STORED, CLEAN) | taint
+            for alias in self.aliases.get(container.id, ()):
+                self.taints[alias] = self.taints.get(alias, CLEAN) | taint

@@ -41,7 +41,7 @@ Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp
 
 class Usage(Enum):
     FREE = auto()  # such as sorted(members): the order cannot matter
-    FOLD = auto()  # an aggregate whose values are unknown, or a loop that searches for a member
+    FOLD = auto()  # an aggregate whose values are unknown, or a loop that searches or counts
     BROADCAST = auto()  # builds one (member, message) pair per member
     SENDING = auto()  # any other loop that only sends to its member, or only yields
     UNKNOWN = auto()
@@ -311,6 +311,10 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
             case ast.Expr(ast.Call(_, [to, _] as operands) as call) if is_sending(call):
                 is_addressed = ast.unparse(to) == ast.unparse(loop.target)
                 actions.add(Usage.SENDING if is_addressed else Usage.UNKNOWN)
+            case ast.AugAssign(ast.Name(name), ast.Add(), ast.Constant(int())):
+                actions.add(Usage.FOLD if is_only_updated(name, loop) else Usage.UNKNOWN)
+            case ast.Expr(ast.Call(ast.Attribute(ast.Name(name), "add"), operands)):
+                actions.add(Usage.FOLD if is_only_updated(name, loop) else Usage.UNKNOWN)
             case ast.Expr(ast.Yield()):
                 actions.add(Usage.SENDING)
             case _:
@@ -324,6 +328,11 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
     if actions <= {str, "False"} or len(actions) == 1:
         return next((a for a in actions if isinstance(a, Usage)), Search(str in actions))
     return Usage.UNKNOWN
+
+
+def is_only_updated(name: str, loop: ast.For) -> bool:
+    """Return whether a loop mentions a variable just once, and so never sees a partial value."""
+    return sum(isinstance(part, ast.Name) and part.id == name for part in ast.walk(loop)) == 1
 
 
 def is_sending(node: ast.AST) -> bool:

@@ -126,7 +126,8 @@ def describe(
 
 
 def is_for_display(code: CodeType) -> bool:
-    return not {"__repr__", "__str__"}.isdisjoint(code.co_qualname.split("."))
+    """Return whether code only shows an object, or computes annotations."""
+    return not {"__repr__", "__str__", "__annotate__"}.isdisjoint(code.co_qualname.split("."))
 
 
 def order_names(code: CodeType) -> set[str]:

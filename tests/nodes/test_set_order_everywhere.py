@@ -147,6 +147,12 @@ WARNED = [
     "return list(Box(0)._replace(other=set(s)).other)",
     "match Box({1, 2}):\n    case Box(x): return list(x)",
     "return list(functools.reduce(lambda a, b: a | b, [set('a'), set('b')]))",
+    "x = {}\nx.setdefault(0, set()).update('ab')\nreturn list(x[0])",
+    "return sorted([KINDS], key=list) == []",
+    "return any(map(lambda t: [*t][0] == 'x', [KINDS]))",
+    "x = []\ny = x\ny.append(set(s))\nreturn list(x[0])",
+    "def put(x): x.append(set(s))\nx = []\nput(x)\nreturn list(x[0])",
+    "n = 0\nfor p in KINDS: n += 1 if n else TABLE[p]",
     "make = set\nreturn list(make('ab'))",
     "def inner(): return set(s)\nreturn list(inner())",
     "return [(p, 0) for p in KINDS][0]",
@@ -173,6 +179,10 @@ for t in (s, set(s), KINDS, s | {"w"}, TABLE.keys() - s, {p for p in s}, pair())
     result += [sum(1 for p in t), sum(TABLE.get(p, 0) for p in t), sum(size(p) for p in t)]
     result += [max((TABLE.get(p, 0) for p in t), default=0), len({(p, 1) for p in t})]
     result += [sorted(p.upper() for p in t), [p for p in sorted(t)], sorted(map(str, t))]
+count = 0
+for p in KINDS:
+    if p in s: count += 1
+result += [count, sorted({1: KINDS}.items(), key=lambda item: item[0])[0][0]]
 return result, list(Box(set(s), (1, 2)).other)"""
 HAS_X = "def has_x(t):\n    for p in t:\n        if p == 'x': return True\n    return False\n"
 serials = itertools.count()
@@ -297,3 +307,17 @@ def test_goal_is_reached_in_some_order_and_leads_to_warns(check):
     result, _ = check(source.replace("always=[same]", "sometimes=[last], leads_to=[(last, last)]"))
     assert result["last"].status == "comes-about"
     assert "only some of its orders" in " ".join(result.warnings)
+
+
+def test_property_may_group_nodes_in_sets_and_show_them(check):
+    source = model("property of frozen nodes", "return s")
+    source += """
+def unique(net):
+    holders = defaultdict(set)
+    for name, node in net.nodes.items(): holders[len(node.members)].add(name)
+    for count, names in holders.items():
+        if len(names) > 2 or str(count) == "0": return f"{names} have {count}"
+    return len(holders) == 1 or f"{holders}"
+"""
+    result, _ = check(source.replace("always=[same]", "always=[unique]"))
+    assert (result.ok, [*result.warnings]) == (True, [])

@@ -18,6 +18,7 @@ from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
 from .outcomes import LATER, HandlerCall, take_bounded
 from .sends import Close, Note, Open, ResetTimer
 from .values.identity import attributes, canonical
+from .values.snapshot import Packet
 
 T = TypeVar("T")
 DEFAULT_SECONDS = 1
@@ -313,6 +314,8 @@ def run_handler(
     parameter of that name.
     """
     arguments = tuple(arguments)
+    if event == "act":
+        arguments = (with_effects(effects, "actions", lambda: original(effects, node, *arguments)),)
     call = HandlerCall(effects.name, event, arguments, connection)
     handler = call.bind(bound_handler(node, event))
     if event == "timeout":
@@ -326,14 +329,33 @@ def run_handler(
     return result is None
 
 
+def original(effects: Effects, node: Node, action: Any) -> Any:
+    """Return the object in `actions()` of which `action` is a copy.
+
+    A mutable action may be a part of the node, such as one of its jobs, which `act` then changes.
+    Equal actions are one step, so which of them is meant is a choice.
+    """
+    packed = effects.pack(action)
+    if not isinstance(packed, Packet):
+        return action
+    listed = take_bounded(call_query(effects, node, "actions"), "actions()", "items")
+    equal = [*{id(each): each for each in listed if effects.pack(each) == packed}.values()]
+    return effects.select(equal) if len(equal) > 1 else next(iter(equal), action)
+
+
+def call_query(effects: Effects, node: Node, query: str) -> Iterable[Any]:
+    method = bound_handler(node, query)
+    result = () if method is None else method()
+    if isinstance(result, str) or not isinstance(result, Iterable):
+        effects.refuse(f"must return a list, got {result!r}")
+    return result
+
+
 def run_query(effects: Effects, node: Node, query: str) -> list[Any]:
     """Return the node's packed "actions", or all its "timers" as (name, seconds) pairs."""
 
     def listed() -> list[Any]:
-        method = bound_handler(node, query)
-        result = () if method is None else method()
-        if isinstance(result, str) or not isinstance(result, Iterable):
-            effects.refuse(f"must return a list, got {result!r}")
+        result = call_query(effects, node, query)
         items = take_bounded(result, f"{query}()", "items")
         if query == "actions":
             return [*map(effects.pack, items)]

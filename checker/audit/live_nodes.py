@@ -42,7 +42,7 @@ class Wire(Packer):
         self.is_muted = False  # while inputs are repeated, whose sends are discarded
 
     def pack(self, message: Any, noun: str = "message") -> Any:
-        if self.is_muted or is_atomic(message):
+        if (self.is_muted and noun == "message") or is_atomic(message):
             return message
         packed = super().pack(message, noun)
         if packed is not message:

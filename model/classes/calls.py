@@ -9,7 +9,7 @@ choice too.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
 from gc import get_referents
 from os.path import basename
@@ -28,7 +28,6 @@ from roamcheck.nodes.class_node import (
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
-from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import traced
@@ -38,8 +37,8 @@ from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import ScriptedOrders
 
-from .arguments import ArgumentGuard, data_watches
-from .packets import FrozenPacket, Packer, is_atomic, is_immutable
+from .arguments import ArgumentGuard
+from .packets import Packer, is_atomic, is_immutable
 
 T = TypeVar("T")
 Script = tuple[int, ...]  # the option to take at each choice; later choices take the first
@@ -119,38 +118,9 @@ class ScriptedCall(Effects):
             return message
         noun = "action" if self.event == "actions" else "message"
         try:
-            packed = self.definition.guards.paused(self.definition.packer.pack, message, noun)
+            return self.definition.guards.paused(self.definition.packer.pack, message, noun)
         except ModelError as error:
             self.refuse(str(error))
-        if self.event == "actions" and isinstance(packed, FrozenPacket):
-            self.definition.guards.paused(self.note_borrowed, message, packed)
-        return packed
-
-    def note_borrowed(self, action: Any, packet: FrozenPacket) -> None:
-        """Record the mutable parts of the node that an action holds, since `act` gets copies."""
-        for watch in data_watches("", action):
-            part = watch.target
-            kind: Any = type(part)
-            is_copied = is_mutable(part) and id(part) not in self.definition.references.constants
-            if is_copied and refers_to(self.node, part):
-                self.definition.packer.borrowed.setdefault(packet.digest, set()).add(watch.path)
-                # The copy is not even equal to the original.
-                if kind.__eq__ is object.__eq__:
-                    self.definition.guards.copied_action = type(self.node).__name__
-
-    def watch_borrowed(self, call: HandlerCall, arguments: Sequence[Any]) -> list[Watch]:
-        """Return watches for the parts of an action that are copies of parts of the node."""
-        if call.event != "act" or not isinstance(call.arguments[0], FrozenPacket):
-            return []
-        paths = self.definition.packer.borrowed.get(call.arguments[0].digest)
-        return [w for w in data_watches("", arguments[0]) if w.path in paths] if paths else []
-
-    def verify_borrowed(self, watches: Iterable[Watch]) -> None:
-        """Leave a warning if `act` has changed such a copy, or kept it for a later change."""
-        for watch in watches:
-            has_changed = not watch.is_untouched() and any(watch.changes())
-            if has_changed or refers_to(self.node, watch.target):
-                self.definition.guards.copied_action = type(self.node).__name__
 
     def pick(self, count: int) -> int:
         """Return the script's option for the next choice, or 0 beyond the script's end."""
@@ -205,11 +175,9 @@ class ScriptedCall(Effects):
                 copies = (
                     guard.watch_arguments(*arguments[0]) if is_new else guard.watch_node(self.node)
                 )
-            borrowed = self.watch_borrowed(call, arguments) if is_guarded else []
             with definition.stubs:
                 ordered = partial(self.set_orders.run, invoke)
                 result = definition.guards.run(ordered, self.refuse) if is_guarded else ordered()
-            self.verify_borrowed(borrowed)
             if guard is not None:
                 guard.verify(definition.name, copies)
                 if is_new:

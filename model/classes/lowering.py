@@ -193,8 +193,7 @@ class Lowering:
         # The warnings are recomputed when new code has run, or a large set was first sampled.
         shares = self.nodes.shared_arguments.warning is not None
         guards = self.nodes.guards
-        copies = (guards.copied_action is not None) + (guards.stale_cache is not None)
-        progress = len(guards.executed) + shares + copies, not table.sampled
+        progress = len(guards.executed), shares, guards.stale_cache, not table.sampled
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress

@@ -43,8 +43,6 @@ class Packer:
     def __init__(self, references: References) -> None:
         self.references = references
         self.by_form: dict[Form, Any] = {}
-        # By the digest of an action, the paths of its parts that belong to the node that lists it.
-        self.borrowed: dict[str, set[str]] = {}
 
     def pack(self, message: Any, noun: str = "message") -> Any:
         """Return an immutable message by value, and any other as a Packet. Raises ModelError.

@@ -58,7 +58,6 @@ class Guards:
         self.runs = 0  # counted by `should_repeat`
         self.address_use: str | None = None  # where the user's code first called `id`
         self.stale_cache: str | None = None  # see `inspect_cache_key`
-        self.copied_action: str | None = None  # a class whose `act` may rely on getting no copy
 
     def should_repeat(self) -> bool:
         """Count a call, and return whether it must run twice to show that it is deterministic."""
@@ -226,12 +225,6 @@ class Guards:
         yield from find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
 
     def address_warnings(self) -> Iterator[str]:
-        """Yield the warnings about code that can tell an object from its copy."""
-        if self.copied_action is not None:
-            yield (
-                f"{self.copied_action}.actions lists a mutable part of the node, but act gets a"
-                " copy of it; list its key or index instead"
-            )
         if self.stale_cache is not None:
             yield (
                 f"{self.stale_cache} is cached by the address of a mutable object, and stale"

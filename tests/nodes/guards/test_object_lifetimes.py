@@ -1,11 +1,8 @@
 """A node is copied for each call, so code that relies on an object's lifetime gets a warning."""
 
 import weakref
-from copy import deepcopy
 from dataclasses import dataclass
 from functools import cache
-
-import pytest
 
 from roamcheck import Network, Node, Tell, check
 
@@ -60,39 +57,3 @@ def test_finalizer_is_reported():
             weakref.finalize(self.lease, self.expired.append, message)
 
     assert "weakref.finalize is used at" in warnings_of(Holder())
-
-
-class Ticket:
-    pass
-
-
-@pytest.mark.parametrize(
-    ("job", "listed", "act", "is_reported"),
-    [
-        ({"n": 0}, lambda job: job, lambda self, job: job.update(n=1), True),
-        ({"n": 0}, lambda job: ("run", job), lambda self, pair: pair[1].clear(), True),
-        ({"n": 0}, lambda job: job, lambda self, job: setattr(self, "current", job), True),
-        (Ticket(), lambda job: job, lambda self, job: None, True),
-        ({"n": 0}, lambda job: job, lambda self, job: self.jobs.remove(job), False),
-        ({"n": {1, 2}}, lambda job: job, lambda self, job: self.jobs.remove(job), False),
-        ({"n": 0}, dict, lambda self, job: job.update(n=1), False),
-        ({"n": 0}, lambda job: ["run", job], lambda self, pair: pair.pop(), False),
-    ],
-)
-def test_action_that_is_part_of_the_node_is_reported_if_the_copy_matters(
-    job, listed, act, is_reported
-):
-    class Queue(Node):
-        def __init__(self):
-            self.jobs = [deepcopy(job)]
-
-        def receive(self, sender, message):
-            pass
-
-        def actions(self):
-            return [*map(listed, self.jobs)]
-
-        def act(self, action):
-            act(self, action)
-
-    assert ("but act gets a copy" in warnings_of(Queue())) == is_reported

@@ -15,17 +15,16 @@ from functools import cached_property, lru_cache
 from inspect import (
     CO_GENERATOR,
     getattr_static,
-    getsource,
     iscoroutinefunction,
     isgeneratorfunction,
 )
-from textwrap import dedent
 from types import CodeType, FunctionType, GeneratorType, MemberDescriptorType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.reachability import Scan
+from roamcheck.nodes.analysis.syntax_trees import parse_functions
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import (
@@ -293,18 +292,12 @@ def syntax_tree(function: object) -> ast.FunctionDef | None:
     function = getattr(function, "__func__", function)
     while hasattr(function, "__wrapped__"):
         function = function.__wrapped__
-    code = function.__code__ if isinstance(function, FunctionType) else None
-    # Code objects from different files can be equal.
-    return None if code is None else parse_definition(code, code.co_filename)
+    return parse_definition(function) if isinstance(function, FunctionType) else None
 
 
-@lru_cache(1024)
-def parse_definition(code: CodeType, file: str) -> ast.FunctionDef | None:
-    try:
-        tree = ast.parse(dedent(getsource(code))).body[0]
-    except (OSError, SyntaxError, IndexError):
-        return None
-    return tree if isinstance(tree, ast.FunctionDef) else None
+def parse_definition(function: FunctionType) -> ast.FunctionDef | None:
+    parsed, _ = parse_functions([(function.__code__, function.__globals__)])
+    return next((each.tree for each in parsed if isinstance(each.tree, ast.FunctionDef)), None)
 
 
 def returned_values(tree: ast.AST) -> list[ast.expr]:
@@ -385,7 +378,7 @@ def has_lossy_decorator(method: object) -> bool:
     """Return whether a method returns values, but the function that wraps it never does."""
     if not isinstance(method, FunctionType) or not hasattr(method, "__wrapped__"):
         return False
-    outer = parse_definition(method.__code__, method.__code__.co_filename)
+    outer = parse_definition(method)
     inner = syntax_tree(method)
     if outer is None or inner is None or method.__code__.co_flags & CO_GENERATOR:
         return False

@@ -165,7 +165,7 @@ class Lowering:
         # Properties reuse one copy of each node state, unless a build saw one change its copy.
         shares_copies = nodes.table.may_merge and FRESH_COPIES not in branch_limits
         self.views = Views(nodes.packer, shares_copies)
-        self.inspected: tuple[int, bool] | None = None  # the progress at the last analysis
+        self.inspected: object = None  # the progress at the last analysis
         original = nodes.network
         initial = [
             {**given, **{name: self.merger.snapshot(state) for name, state in states.items()}}

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import ast
 import builtins
+import linecache
 import logging
 from collections.abc import Iterator, Sequence
 from dis import get_instructions, opmap
 from enum import Enum, auto
 from functools import lru_cache
-from inspect import findsource
 from itertools import islice, pairwise
 from types import CodeType, FrameType
 from typing import Any, NamedTuple
@@ -190,10 +190,7 @@ def parents_in(source: str) -> dict[ast.AST, ast.AST]:
 
 def syntax_at(code: CodeType, offset: int) -> Iterator[tuple[ast.AST, dict[ast.AST, ast.AST]]]:
     """Yield the expressions and loops at a bytecode offset, each with its file's parent map."""
-    try:
-        parents = parents_in("".join(findsource(code)[0]))
-    except OSError:
-        return
+    parents = parents_in("".join(linecache.getlines(code.co_filename)))
     position = next(islice(code.co_positions(), offset // 2, None))  # one position per two bytes
     for node in parents:
         if not isinstance(node, ast.expr | ast.For):

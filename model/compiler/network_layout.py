@@ -310,7 +310,8 @@ class NetworkLayout(NodeLayout):
         """Return the result of a call on a node. A class node brings its own guards."""
         if is_snapshot(state.node):
             return recorded(self.recorder, call)
-        return recorded(self.recorder, self.guards.steps.call, where, identity, call)
+        result: T = recorded(self.recorder, self.guards.steps.call, where, identity, call)
+        return result
 
     def query(self, event: str, ask: Callable[[NodeState], T], state: NodeState) -> T:
         where = f"{type(state.node).__name__}.{event}()"

@@ -67,7 +67,8 @@ def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[
             files[file] = definitions("".join(linecache.getlines(file, namespace)))
         trees = files[file].get((code.co_name, code.co_firstlineno), [])
         functions += [Function(code, namespace, tree) for tree in trees]
-        is_generated = "__create_fn__" in code.co_qualname  # by dataclasses
+        # By dataclasses, or by Python 3.14 and later to evaluate annotations.
+        is_generated = "__create_fn__" in code.co_qualname or code.co_name == "__annotate__"
         is_part_of_another = bool(files[file]) and code.co_name in COMPREHENSIONS
         if not (trees or is_generated or is_part_of_another):
             unreadable.append(code)

@@ -118,7 +118,7 @@ def is_printer(function: ast.expr, scope: dict[str, Any]) -> bool:
     if isinstance(function.value, ast.Call):
         return lookup(function.value.func, scope) is logging.getLogger
     owner = lookup(function.value, scope)
-    outputs = logging.Logger | logging.LoggerAdapter | io.TextIOWrapper
+    outputs = (logging.Logger, logging.LoggerAdapter, io.TextIOWrapper)
     return owner is logging or issubclass(type(owner), outputs)
 
 

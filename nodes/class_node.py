@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
 from .outcomes import LATER, HandlerCall, take_bounded
+from .recording import traced
 from .sends import Close, Note, Open, ResetTimer
 from .values.identity import attributes, canonical
 from .values.snapshot import Packet
@@ -264,7 +265,7 @@ def with_effects(effects: Effects, event: str, function: Callable[[], T]) -> T:
     effects.event = event
     token = CURRENT.set(effects)
     try:
-        return function()
+        return traced(function)
     finally:
         CURRENT.reset(token)
         if effects.refusal is not None:

@@ -235,8 +235,7 @@ def call_handler(
 ) -> list[Outcome]:
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
     try:
-        # The body of a generator runs only while its outcomes are parsed.
-        return traced(lambda: parse_outcomes(handler(*arguments), node, where))
+        return parse_outcomes(traced(handler, *arguments), node, where)
     except (Exception, SystemExit) as error:
         raise handler_error(where, handler, arguments, error) from error
 

@@ -11,6 +11,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Final, TypeAlias
 
 from .errors import ModelError
+from .recording import traced
 from .sends import Close, Note, Open, Raised, ResetTimer
 from .values.identity import identity
 from .values.set_order import order_error
@@ -122,7 +123,7 @@ def collect_alternatives(
 
 def take_bounded(items: Iterable[Any], where: HandlerCall | str, noun: str) -> list[Any]:
     """Return the items of an iterator. Raises ModelError if it does not seem to end."""
-    taken = list(islice(items, MAX_YIELDS + 1))
+    taken: list[Any] = traced(list, islice(items, MAX_YIELDS + 1))  # a generator's body runs now
     if len(taken) > MAX_YIELDS:
         raise ModelError(f"{where} yields more than {MAX_YIELDS:,} {noun}; does its loop end?")
     return taken

@@ -15,6 +15,8 @@ import sys
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from functools import cache
+from math import inf
+from opcode import opmap
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 MONITORING: Any = getattr(sys, "monitoring", None)
 UNRESERVED_TOOLS = (3, 4)  # the others are for debuggers, coverage, profilers and optimizers
+BACKWARD_JUMPS = frozenset(opcode for name, opcode in opmap.items() if "BACKWARD" in name)
 # Why a message from one node to another did not arrive as usual.
 LINK_DOWN = "link down"
 RECEIVER_DOWN = "receiver down"
@@ -56,21 +59,32 @@ class LineWatch:
         self.key = function.key
         self.groups = {line: group for group in function.line_groups() for line in group}
         groups = self.groups
+        self.has_loop = not BACKWARD_JUMPS.isdisjoint(self.code.co_code[::2])
+        self.horizon = self.last_useful_line()
 
         def trace(frame: FrameType, event: str, _: object) -> TraceFunction | None:
             if event == "return":
                 frame.f_trace = None  # a suspended generator may become part of a state
                 return None
-            if frame.f_lineno in groups and event == "line":
-                self.hit(frame.f_lineno)
+            line = frame.f_lineno or 0
+            if line in groups and event == "line":
+                self.hit(line)
+            elif line > self.horizon:
+                frame.f_trace = None
+                return None
             return trace
 
         self.trace: TraceFunction = trace
+
+    def last_useful_line(self) -> float:
+        """Return the line after which a call cannot get to any that has yet to run."""
+        return inf if self.has_loop else max(self.groups, default=0)
 
     def hit(self, line: int) -> None:
         for each in self.groups.get(line, ()):
             self.recorder.lines.add((self.key, each))
             self.groups.pop(each, None)
+        self.horizon = self.last_useful_line()
         if not self.groups:
             self.recorder.watches.pop(id(self.code), None)
 

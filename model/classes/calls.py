@@ -30,7 +30,6 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.recording import traced
 from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.references import References
@@ -165,10 +164,10 @@ class ScriptedCall(Effects):
                     args, keywords = arguments[0]
                     if type(self.node) is not definition.kind:  # a restart undoes a change of class
                         self.node.__class__ = definition.kind
-                    return traced(initialize, self, self.node, args, dict(keywords))
+                    return initialize(self, self.node, args, dict(keywords))
                 if call.event in QUERIES:
-                    return traced(run_query, self, self.node, call.event)
-                return traced(run_handler, self, self.node, call.event, arguments, call.connection)
+                    return run_query(self, self.node, call.event)
+                return run_handler(self, self.node, call.event, arguments, call.connection)
 
             guard = definition.argument_guard if is_guarded else None
             if guard is not None:

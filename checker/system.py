@@ -17,12 +17,15 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
+from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 
+from .audit.executor import Executor
+from .audit.lockstep import SEED, Claims, Lockstep
 from .traces.trace import Presenter, TraceFiles
 from .verdicts.unreached import Unreached
 from .verdicts.verdict import Exploration, Verdict
@@ -30,7 +33,6 @@ from .verdicts.verdict import Exploration, Verdict
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
 
-    from .audit.lockstep import Claims, Lockstep
     from .engines.memoized.engine import MemoizedSearch
 
 T = TypeVar("T")
@@ -249,14 +251,17 @@ class ModelBuilder(ABC):
         """Yield the code and the faults that a complete search did not exercise."""
         return iter(())
 
-    @abstractmethod
     def lockstep(
         self, model: Model, search: MemoizedSearch | None, claims: Claims
     ) -> Lockstep | None:
         """Return what audits a search of `model`, or None if there is nothing to compare.
 
-        `search` has the memo tables that were filled in this process, if any.
+        `search` has the memo tables that were filled in this process, if any. Unless a model has
+        live objects, only those can be audited.
         """
+        if search is None:
+            return None
+        return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
 
     def measures(self) -> tuple[Measure, ...]:
         """Return the state metrics that a guided search maximizes."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from random import Random
 
 from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, Step, fire
@@ -84,9 +84,9 @@ class Executor:
         """Return whether a state violates a safety property."""
         return self.applies(self.properties[name], state) and self.is_flagged(name, state)
 
-    def action_of(self, step: Step) -> object:
-        """Return a key that a step shares with its counterparts in the search's model."""
-        return step.action, step.arguments
+    def counterparts(self, steps: Sequence[Step]) -> Sequence[int]:
+        """Return this executor's step for each step of the search's model."""
+        return range(len(steps))
 
     def describer(self, index: int | None) -> Callable[[], str]:
         """Return a function that gives the text of the step just taken; None stands for `start`."""

@@ -73,9 +73,7 @@ class Lockstep:
             for prop in self.model.properties
             if prop.name in claims.properties and self.is_comparable(prop)
         ]
-        indices = {executor.action_of(step): n for n, step in enumerate(executor.model.steps)}
-        # By step of the search's model, the executor's step.
-        self.counterparts = [indices[executor.action_of(step)] for step in self.model.steps]
+        self.counterparts = executor.counterparts(self.model.steps)
         self.initial_rows = [MemoTables.encode(tables, s) for s in self.model.initial_states]
         self.inputs = [input_slots(executor.model, step) for step in executor.model.steps]
         self.disabled_on: dict[int, list[Any]] = {}  # by step, the latest values of its `inputs`
@@ -116,7 +114,7 @@ class Lockstep:
         """
         position = self.follow(None, start, self.initial_rows)
         initial = self.initial_rows.index(position.row)
-        path = []
+        path: list[int] = []
         for index, state in taken:
             steps: dict[Row, int] = {}
             for step, after in self.tables.transitions(position.row, self.is_idle(position.row)):

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import accumulate
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -258,9 +259,11 @@ class NetworkExecutor(Executor):
             if self.objects is not None:
                 self.objects.take_back(may_be_changed=not self.trusts_properties)
 
-    def action_of(self, step: Step) -> object:
-        # "way" numbers the outcomes of an action.
-        return step.action, tuple(pair for pair in step.arguments if pair[0] != "way")
+    def counterparts(self, steps: Sequence[Step]) -> Sequence[int]:
+        # The actions come in the same order. Each further outcome has a step with a "way".
+        counts = [*accumulate("way" not in dict(step.arguments) for step in steps)]
+        assert max(counts, default=0) == len(self.model.steps)
+        return [count - 1 for count in counts]
 
     def describer(self, index: int | None) -> Callable[[], str]:
         label = super().describer(index)

@@ -280,8 +280,11 @@ class NetworkBuilder(ModelBuilder):
             trusts_properties=lowering is None or lowering.views.shares_copies,
         )
 
-    def lockstep(self, model: Model, search: MemoizedSearch | None, claims: Claims) -> Lockstep:
-        assert self.compiler is not None
+    def lockstep(
+        self, model: Model, search: MemoizedSearch | None, claims: Claims
+    ) -> Lockstep | None:
+        if self.compiler is None:  # the model was given, not compiled
+            return super().lockstep(model, search, claims)
         # New tables are still filled from the search's frozen nodes and memoized handler calls.
         tables = MemoTables(model) if search is None else search
         memos = PredicateMemos(tables.values) if search is None else search.predicates

@@ -5,13 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from random import Random
 from types import ModuleType
 from typing import Any, Self
 
-from roamcheck.checker.audit.executor import Executor
-from roamcheck.checker.audit.lockstep import SEED, Claims, Lockstep
-from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.system import Deployment, ModelBuilder, System, T, json_digest
 from roamcheck.checker.traces.trace import Trace, TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
@@ -189,14 +185,6 @@ class ScenarioBuilder(ModelBuilder):
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         return use(*self.compiled)
-
-    def lockstep(
-        self, model: Model, search: MemoizedSearch | None, claims: Claims
-    ) -> Lockstep | None:
-        """The protocols are pure functions on plain values, so only memo tables can be audited."""
-        if search is None:
-            return None
-        return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""

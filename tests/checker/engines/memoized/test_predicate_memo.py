@@ -125,7 +125,8 @@ def test_property_is_called_once_per_combination_of_fields(options):
         calls.append(repr([node.mark for node in net.nodes.values()]))
         return True
 
-    assert check(Network(COUNTERS, always=[record]), reduce=False, **options).stats.states == 125
+    result = check(Network(COUNTERS, always=[record]), reduce=False, audit=0, **options)
+    assert result.stats.states == 125
     assert len(set(calls)) == 27
     assert len(calls) <= 30
 

@@ -20,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).parent.parent / "tests"))
 
 import libraries
 import roaming
-from doc_parts import evaluation, performance, repaired, speed, transcripts, verdicts
+from doc_parts import accuracy, evaluation, performance, repaired, speed, transcripts, verdicts
 from doc_parts.tables import ROOT
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -46,6 +46,10 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "evaluation": evaluation.delivery_rate_table,
     "deliveries": evaluation.overall_rate_table,
     "equal-links": evaluation.equal_links_table,
+    "radio-summary": accuracy.distance_summary,
+    "radio-distance": accuracy.distance_table,
+    "radio-fitted": accuracy.fitted_table,
+    "radio-replays": accuracy.replay_table,
     "radio-costs": evaluation.cost_table,
     "runs": evaluation.tcp_run_table,
     "listing": repaired.pseudocode,

@@ -132,6 +132,7 @@ class Experiment:
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
         # By subscriber and event: the hops and the delay of the first delivery.
         self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
+        self.replayed = dict.fromkeys(subscribers, 0)  # the first deliveries that came in a REP
         self.published_at: dict[str, float] = {}
         self.looping_events = set[str]()
         self.duplicates: list[tuple[str, str]] = []  # (event, subscriber)
@@ -218,9 +219,11 @@ class Experiment:
     def expect_delivery(self, subscriber: str, event: str) -> None:
         self.expected[subscriber].add(event)
 
-    def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
+    def record_delivery(self, subscriber: str, event: str, hops: int, is_rep: bool) -> None:
         if event in self.deliveries[subscriber]:
             self.duplicates.append((event, subscriber))
+        elif is_rep:
+            self.replayed[subscriber] += 1
         self.deliveries[subscriber].setdefault(event, (hops, self.now - self.published_at[event]))
 
     def record_attachment(self, node: str, to: str | None) -> None:

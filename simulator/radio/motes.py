@@ -48,8 +48,8 @@ class MoteEnvironment(Protocol):
     def expect_delivery(self, subscriber: str, event: str) -> None:
         """Record that the subscriber should receive the event."""
 
-    def record_delivery(self, subscriber: str, event: str, hops: int) -> None:
-        """Record that the subscriber received the event."""
+    def record_delivery(self, subscriber: str, event: str, hops: int, is_rep: bool) -> None:
+        """Record that the subscriber received the event, in a REP or in another message."""
 
     def record_attachment(self, node: str, to: str | None) -> None:
         """Record a node's new next hop, or None if it became a leader."""
@@ -183,7 +183,7 @@ class Mote:
             hops = message.event.hops
             self.env.record_hops(event, hops)
             if getattr(message, "to", None) == self.name or isinstance(self.node, SubscriberNode):
-                self.env.record_delivery(self.name, event, hops)
+                self.env.record_delivery(self.name, event, hops, is_rep=isinstance(message, Rep))
         self.handle("receive", sender, message)
 
     def is_dropped_by(self, other: str, payload: Beacon) -> bool:

@@ -3,7 +3,10 @@
 * stated: given in a paper.
 * default: the default of Castalia, the simulator that the papers used.
 * inferred: derived from the published raw data.
-* guessed, fitted: the original value is unknown.
+* guessed: the original value is unknown.
+* fitted: it is unknown, and this one was chosen so that results match the published data.
+
+docs/findings/evaluation.md lists what each inferred or fitted value was chosen to match.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ class RadioParameters:
     """The parameters shared by all configurations. The field names are `--set` keys."""
 
     speed: float = 2.0  # m/s; stated
-    publishes: float = 500.0  # s of publishing, at one event per second; inferred
+    publishes: float = 500.0  # s of publishing, at one event per second; stated
     lasts: float = 700.0  # s, the duration of a run; stated
     payload: int = 100  # bytes of an event; stated
     field: int = 2  # bytes of each field of other messages; guessed
@@ -44,7 +47,8 @@ class RadioParameters:
     cell: float = 5.0  # m, within which there is no path loss; default
     near: float = 55.0  # dB, the path loss at one metre; default
     exponent: float = 2.4  # of the path loss; default
-    shadow: float = 4.0  # dB, the standard deviation of shadowing per pair of cells; default
+    # Castalia's default is 4. The findings set 0, and the other values were fitted with that.
+    shadow: float = 4.0  # dB, the standard deviation of shadowing per pair of cells; fitted as 0
     skew: float = 1.0  # dB, the standard deviation between the two directions; default
     noise: float = -100.0  # dBm; default
     hears: float = -95.0  # dBm, the receiver sensitivity and carrier-sense threshold; default
@@ -55,12 +59,12 @@ class RadioParameters:
     backs_off: float = 0.016  # s, the maximum backoff per attempt; stated ("CSMA of Castalia")
     buffer: int = 32  # frames; default
     period: float = 1.0  # s from one heartbeat to the next; inferred
-    spreads: float = 0.0  # s, the maximum jitter before relaying a heartbeat; inferred
+    spreads: float = 0.0  # s, the maximum jitter before relaying a heartbeat; fitted
     joins: float = -93.0  # dBm, the weakest signal of a new next hop; fitted
     misses: int = 15  # missed heartbeats before a node changes its next hop; fitted
     tries: int = 10  # transmissions of a message before the link counts as down; fitted
     patience: float = 0.4  # s, the acknowledgement timeout; fitted
-    publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as AODV does; guessed
+    publisher_acks: int = 0  # 1: publishers retransmit until acknowledged, as AODV does; fitted
     replay_acks: int = 0  # 1: REP is acknowledged, and returned on failure, like PUB; fitted
 
 

@@ -1,6 +1,7 @@
 """The published results of the papers' evaluation: means of ten runs, from the raw data.
 
-Source: github.com/ugaitz/MFTPubSubData. They are plotted in TR19 section 7 and WN23 section 6.
+Source: Ugaitz Amozarrain and Mikel Larrea, github.com/ugaitz/MFTPubSubData. They are plotted in
+TR19 section 7 and WN23 section 6.
 """
 
 from __future__ import annotations

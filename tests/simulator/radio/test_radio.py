@@ -117,7 +117,7 @@ def test_overall_rate_counts_every_published_event_and_max_hops_only_first_deliv
         run.publish("p1", f"p1-{n}")
     run.expect_delivery("s1", "p1-0")
     for subscriber, hops in (("s1", 2), ("s2", 4), ("s1", 9)):
-        run.record_delivery(subscriber, "p1-0", hops)
+        run.record_delivery(subscriber, "p1-0", hops, is_rep=False)
     metrics = run.metrics()
     assert (metrics.rate, metrics.overall_rate) == (1, 2 / 8)
     assert (metrics.hops, metrics.max_hops) == (3, 4)
@@ -175,6 +175,18 @@ def test_lost_replay_is_retransmitted_only_with_replay_acks(replay_acks) -> None
     broker.enqueue("s1", Rep("p1-0", "s1"))
     run.advance(5)
     assert len(run.deliveries["s1"]) == replay_acks
+
+
+def test_event_counts_as_replayed_only_if_its_first_delivery_is_a_rep() -> None:
+    run, broker = settled("mft-pubsub")
+    run.published_at |= {"live": 0.0, "late": 0.0}
+    run.replayed["s1"] = 0
+    broker.enqueue("s1", Pub("live"))
+    for event in ("live", "late", "late"):
+        broker.enqueue("s1", Rep(event, "s1"))
+    run.advance(5)
+    assert run.duplicates == [("live", "s1"), ("late", "s1")]
+    assert run.replayed["s1"] == 1
 
 
 def test_queued_event_keeps_its_hop_count_when_another_copy_passes() -> None:

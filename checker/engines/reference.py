@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_right
-from collections.abc import Callable, Collection, Container, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from time import monotonic
 
@@ -29,6 +29,7 @@ from roamcheck.checker.verdicts.verdict import (
     StepFailed,
     count_by_action,
     decide_verdicts,
+    is_outcome_decided,
 )
 from roamcheck.model.interface import (
     Disabled,
@@ -41,9 +42,9 @@ from roamcheck.model.interface import (
     StepKind,
     fire,
 )
-from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
+from .admissions import Admissions
 from .system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
 
 PER_STATE_KINDS = {PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY}
@@ -65,19 +66,6 @@ def explore(
     with `first` once `is_outcome_decided`. Nothing is then claimed about unexplored states.
     """
     return ReferenceSearch(model, max_states, max_depth, first).explore(observe)
-
-
-def is_outcome_decided(model: Model, traced: Container[str]) -> bool:
-    """Return whether traces for the named properties decide if the whole check passes.
-
-    One violation of a required property does. Witnesses of reachability do only when no required
-    property is left. In every engine, a search with `first` ends here.
-    """
-    required = [prop for prop in model.properties if prop.required]
-    kinds = [prop.kind for prop in required if prop.name in traced]
-    is_violated = any(kind is not PropertyKind.REACHABILITY for kind in kinds)
-    all_are_traced = bool(required) and len(kinds) == len(required)
-    return is_violated or all_are_traced
 
 
 class StopSearch(Exception):
@@ -109,9 +97,7 @@ class ReferenceSearch:
         self.keeps_edges = self.declares_quiescence or has_liveness
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
-        # `model.cut_offs` keeps this mapping up to date. It is nearly always empty.
-        self.awaited_actions = {} if model.cut_offs is None else model.cut_offs.awaited
-        self.admitted_inputs: set[ExactTuple] = set()  # those reported to it
+        self.admissions = Admissions(model)
         self.liveness = LivenessResult()
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.hit_state_limit = False
@@ -221,26 +207,9 @@ class ReferenceSearch:
             if target != i or not self.needs_effect[step]:
                 steps.append(step)
                 targets.append(target)
-        if self.awaited_actions:
-            self.report_admitted(i, steps, targets)
+        if self.admissions.awaited:
+            self.admissions.report(self.states[i], steps, targets, self.state)
         self.record_edges(i, steps, targets, is_active)
-
-    def report_admitted(self, i: int, steps: list[int], targets: list[int]) -> None:
-        """Tell `model.cut_offs` which of the steps that it awaits stay in bounds from state i."""
-        model = self.model
-        row = self.states[i]
-        target_by_step = dict(zip(steps, targets, strict=True))
-        for index in model.cut_offs.awaited_steps(model):
-            step = model.steps[index]
-            # A step that needs an effect has no edge where it is a self-loop.
-            if target_by_step.get(index, i if step.needs_effect else PRUNED) == PRUNED:
-                continue
-            slots = (step.footprint.takes, *step.footprint.reads)
-            inputs = [row[slot] for slot in slots if slot is not None]
-            key = ExactTuple((step.action, step.arguments, *inputs))
-            if key not in self.admitted_inputs:
-                self.admitted_inputs.add(key)
-                model.cut_offs.admit(model, index, self.state(row))
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
         """Store the edges of state i, and check it as quiescent unless a node is active.

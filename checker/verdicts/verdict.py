@@ -6,7 +6,7 @@ indices into the model's initial states and steps, so it is independent of the e
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
 
 from roamcheck.model.interface import Model, Property, PropertyKind, Step
@@ -279,3 +279,16 @@ class StepFailed(Exception):
         self.initial = initial
         self.steps = steps  # from that initial state to the one in which it failed
         self.cause = cause
+
+
+def is_outcome_decided(model: Model, traced: Container[str]) -> bool:
+    """Return whether traces for the named properties decide if the whole check passes.
+
+    One violation of a required property does. Witnesses of reachability do only when no required
+    property is left. In every engine, a search with `first` ends here.
+    """
+    required = [prop for prop in model.properties if prop.required]
+    kinds = [prop.kind for prop in required if prop.name in traced]
+    is_violated = any(kind is not PropertyKind.REACHABILITY for kind in kinds)
+    all_are_traced = bool(required) and len(kinds) == len(required)
+    return is_violated or all_are_traced

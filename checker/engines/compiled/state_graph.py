@@ -11,8 +11,12 @@ from time import monotonic
 import numpy as np
 from numpy.typing import DTypeLike
 
-from roamcheck.checker.engines.reference import is_outcome_decided
-from roamcheck.checker.verdicts.verdict import Counterexample, Progress, StepFailed
+from roamcheck.checker.verdicts.verdict import (
+    Counterexample,
+    Progress,
+    StepFailed,
+    is_outcome_decided,
+)
 from roamcheck.model.interface import Model, State, fire, state_after
 
 from .cycles import scc

@@ -21,11 +21,16 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
-from roamcheck.checker.engines.reference import StopSearch, is_outcome_decided
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import finite_counterexample
 from roamcheck.checker.spark.failures import package_versions
-from roamcheck.checker.verdicts.verdict import Counterexample, Progress, StepFailed
+from roamcheck.checker.verdicts.verdict import (
+    Counterexample,
+    Progress,
+    StepFailed,
+    is_outcome_decided,
+)
 from roamcheck.model.interface import Disabled, Model, PropertyKind, State, fire, state_after
 from roamcheck.nodes.errors import ModelError
 

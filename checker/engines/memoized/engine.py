@@ -165,8 +165,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             failed = self.model.steps[self.current_step]
             error = self.reference_error(failed, row, cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
-        if self.awaited_actions:
-            self.report_admitted(i, steps, targets)
+        if self.admissions.awaited:
+            self.admissions.report(row, steps, targets, self.state)
         # Even if edges are not kept, this call checks a state in which no node can act.
         if self.keeps_edges or not is_active:
             self.record_edges(i, steps, targets, is_active)

@@ -17,9 +17,15 @@ from dataclasses import replace
 
 from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.reference import PER_STATE_KINDS, is_outcome_decided
+from roamcheck.checker.engines.reference import PER_STATE_KINDS
 from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
-from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Exploration, Progress, path_of
+from roamcheck.checker.verdicts.verdict import (
+    LIVENESS_KINDS,
+    Exploration,
+    Progress,
+    is_outcome_decided,
+    path_of,
+)
 from roamcheck.model.interface import Model
 
 from .reduced_search import enabled_steps, search_to_fixed_point

@@ -131,6 +131,8 @@ class SearchOptions(ConfigOptions):
     brokers: int
     subscribers: int
     budget: int
+    moves: range
+    kinds: str | None
 
 
 CONFIG_OPTIONS = (

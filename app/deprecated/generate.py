@@ -10,10 +10,15 @@ from typing import Any
 import click
 
 from roamcheck.app import api, report
+from roamcheck.app.commands.papers import generation
+from roamcheck.app.commands.papers.enumerate import Range, parse_kinds
 from roamcheck.app.options import (
     SearchOptions,
+    given_options,
     load_target,
+    reject_options,
 )
+from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
 from roamcheck.checker.storage.files import write_text
@@ -24,7 +29,7 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 
 RUNS_PER_SCENARIO = 100  # unless --examples is given
-BOUNDS = ("brokers", "subscribers", "budget")
+BOUNDS = ("brokers", "subscribers", "budget", "moves", "kinds")
 
 
 def generation_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -33,6 +38,8 @@ def generation_options(command: Callable[..., Any]) -> Callable[..., Any]:
         click.option("--brokers", type=click.IntRange(2, 12), default=4, hidden=True),
         click.option("--subscribers", type=click.IntRange(1, 6), default=1, hidden=True),
         click.option("--budget", type=click.IntRange(0, 5), default=1, hidden=True),
+        click.option("--moves", type=Range(), default="1", hidden=True),
+        click.option("--kinds", hidden=True),
     ):
         command = option(command)
     return command
@@ -44,6 +51,10 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     protocol = options["protocol"] or "mft-pubsub"
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
+    if given_options(["moves", "kinds"]):
+        reject_options(["budget"], "cannot be used with --moves or --kinds")
+    if not generation.repeats_old_seed(["seed", "budget"], ["moves", "kinds"]):
+        return sorted(draw_scripted(options, count, protocol), key=size)
     bounds = GenerationLimits(count, options["brokers"], options["subscribers"], options["budget"])
     make = partial(draw_scenario, limits=bounds, protocol=protocol)
     if options["strategy"] == "hypothesis":
@@ -56,10 +67,27 @@ def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     return sorted(scenarios, key=size)
 
 
+def draw_scripted(options: SearchOptions, count: int, protocol: str) -> list[Scenario]:
+    """Return scenarios with scripted moves. `--brokers` and `--subscribers` are upper bounds."""
+    sizes = tuple(
+        ScenarioSize(brokers=brokers, subscribers=subscribers, moves=moves)
+        for brokers in range(2, options["brokers"] + 1)
+        for subscribers in range(1, options["subscribers"] + 1)
+        for moves in options["moves"]
+    )
+    bounds = EnumerationBounds(sizes, parse_kinds(options["kinds"]))
+    return generation.draw_scenarios(
+        generation.with_default_moves(bounds, [protocol]),
+        count,
+        options["seed"],
+        hypothesis=options["strategy"] == "hypothesis",
+    )
+
+
 def size(scenario: Scenario) -> tuple[int, int, int]:
-    """Return a sort key: the numbers of brokers, of subscribers, and of budgeted moves."""
+    """Return a sort key: the numbers of brokers, of subscribers, and of moves."""
     free = scenario.free
-    moves = free.publish + free.broker_moves + free.client_moves
+    moves = len(scenario.moves) + free.publish + free.broker_moves + free.client_moves
     return len(scenario.brokers), len(scenario.subscribers), moves
 
 

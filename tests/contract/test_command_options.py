@@ -130,7 +130,7 @@ FORMS = [
         "search MODEL --strategy swarm --examples 30",
         needs={"--strategy hypothesis --examples 2 --steps 2": "database no-targets"},
         refused="periods generate guide reach",
-        warned="brokers subscribers budget",
+        warned="brokers subscribers budget moves kinds",
         reaches={SAMPLER: "seconds"},
         scenario={"needs": LOSSY},
         network={"warned": "no-targets"},
@@ -139,7 +139,7 @@ FORMS = [
         f"search MODEL --guide z3 --reach {VALUES['reach']}",
         required="guide reach",
         refused="strategy steps compare mutant no-targets database generate set periods",
-        warned="property brokers subscribers budget",
+        warned="property brokers subscribers budget moves kinds",
         reaches={
             f"{CHECKER}.explorer.reach.query.reach": f"{SCENARIO_ONLY} world losses examples seed"
         },

@@ -164,18 +164,24 @@ def reject_enumeration_bounds(*used: str) -> None:
     warn_unused(harmless, "without --enumerate")
 
 
+def parse_kinds(text: str | None, heartbeats: bool = False) -> tuple[int, ...]:
+    """Return the kinds of move that `--kinds` names, or the default ones. Raises BoundsError."""
+    if text is None:
+        return LINK_KINDS if heartbeats else DEFAULT_KINDS
+    names = text.replace(" ", "").split(",")
+    for name in names:
+        if name not in KINDS:
+            raise BoundsError(
+                f"--kinds: unknown kind of move {name!r}; choose from {', '.join(KINDS)}"
+            )
+    return tuple(sorted({KINDS.index(name) for name in names}))
+
+
 def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
     """Validate the command-line options and convert them to bounds. Raises BoundsError."""
     from roamcheck.spec.protocols import OVERLAY
 
     heartbeats = options["overlay"] == "heartbeat"
-    defaults = [KINDS[kind] for kind in (LINK_KINDS if heartbeats else DEFAULT_KINDS)]
-    kinds = defaults if options["kinds"] is None else options["kinds"].replace(" ", "").split(",")
-    for kind_name in kinds:
-        if kind_name not in KINDS:
-            raise BoundsError(
-                f"--kinds: unknown kind of move {kind_name!r}; choose from {', '.join(KINDS)}"
-            )
     # Each option in `SIZES` is a range. Every combination of their values is one size of scenario.
     values: dict[str, Any] = {**options}
     if values.get("protocol") == OVERLAY:  # this protocol has no clients
@@ -184,7 +190,18 @@ def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
     for name in ("brokers", "components"):
         if 0 in values[name]:
             raise BoundsError(f"--{name} 0: must be at least 1")
-    largest = {name: values[name][-1] for name in SIZES}
+    return EnumerationBounds(
+        sizes=sizes,
+        kinds=parse_kinds(options["kinds"], heartbeats),
+        rooted=options["leaders"] == "each",
+        ordered=not options["unordered"],
+        heartbeats=heartbeats,
+    )
+
+
+def require_few_renamings(bounds: EnumerationBounds) -> None:
+    """Raise BoundsError if the sizes are too large to find one scenario of each class."""
+    largest = {name: max(getattr(size, name) for size in bounds.sizes) for name in SIZES}
     # Symmetry reduction permutes the nodes, filters and events of each kind, and the moves.
     renamings = prod(
         map(factorial, (largest["brokers"] - 1, *(largest[name] for name in CLIENT_SIZES)))
@@ -195,13 +212,6 @@ def to_bounds(options: EnumerationOptions) -> EnumerationBounds:
             f"--{name} {largest[name]}: too many for symmetry reduction, which tries at most"
             f" {MAX_CANDIDATES:,} renamings per scenario; use a smaller value"
         )
-    return EnumerationBounds(
-        sizes=sizes,
-        kinds=tuple(sorted({KINDS.index(kind_name) for kind_name in kinds})),
-        rooted=options["leaders"] == "each",
-        ordered=not options["unordered"],
-        heartbeats=heartbeats,
-    )
 
 
 def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
@@ -210,6 +220,7 @@ def generate_scenarios(options: EnumerationOptions) -> Iterator[Scenario]:
     from roamcheck.checker.explorer.enumeration.constraints import parse_constraint
 
     bounds = to_bounds(options)
+    require_few_renamings(bounds)
     constraints = tuple(parse_constraint(text) for text in options["where"])
     # A large enumeration needs `--yes` or `--at-most`. Otherwise the estimate may stop at the
     # limit.

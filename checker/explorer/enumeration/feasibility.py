@@ -6,7 +6,7 @@ that abstraction suffices; messages are ignored.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay, initial_ground
@@ -37,15 +37,34 @@ class TopologyState:
         )
 
 
-def all_moves_fire(scenario: Scenario) -> bool:
-    """Return whether some execution performs every scripted environment action (move) of the
-    scenario. Its budgets of unscripted moves are ignored.
-    """
+def initial_state(scenario: Scenario) -> TopologyState:
+    """Return the state before any move."""
     # Only the links between brokers and those of clients enable moves, so messages are ignored.
     clients = [(client.name, client.at) for client in scenario.subscribers] + [
         (client.name, client.at) for client in scenario.publishers
     ]
-    start = TopologyState(initial_ground(scenario), frozenset(), tuple(clients))
+    return TopologyState(initial_ground(scenario), frozenset(), tuple(clients))
+
+
+def after_moves(
+    scenario: Scenario, moves: Iterable[ScenarioMove], state: TopologyState
+) -> TopologyState | None:
+    """Return the state after `moves` and the turns that they cause, or None if one is disabled."""
+    for move in moves:
+        after = _apply_move(scenario, move, state)
+        if after is None:
+            return None
+        state = after
+        while turns := list(state.overlay.next_turns()):
+            state = replace(state, overlay=state.overlay.after_turn(turns[0]))
+    return state
+
+
+def all_moves_fire(scenario: Scenario) -> bool:
+    """Return whether some execution performs every scripted environment action (move) of the
+    scenario. Its budgets of unscripted moves are ignored.
+    """
+    start = initial_state(scenario)
     seen, stack = {start}, [start]
     while stack:
         state = stack.pop()

@@ -6,7 +6,7 @@ and moves. The lexicographically least member of each class is its canonical for
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from itertools import combinations, permutations, product
@@ -296,7 +296,7 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
     brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
     # The scenario moves for each element of the order: first the actions, then the publications.
     # Moving a client takes two, so a successor waits for the last.
-    units = [_scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
+    units = [scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
         (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)
         for e in range(candidate.size.events)
@@ -345,7 +345,7 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
     )
 
 
-def _scenario_moves(number: int, action: Action, brokers: list[str]) -> tuple[ScenarioMove, ...]:
+def scenario_moves(number: int, action: Action, brokers: Sequence[str]) -> tuple[ScenarioMove, ...]:
     """Convert an index-encoded action to scenario moves. Moving a client takes two: detach and
     attach.
 

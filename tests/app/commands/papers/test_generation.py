@@ -1,0 +1,115 @@
+"""`--generate` draws feasible scenarios with every kind of move, within the bounds."""
+
+import json
+from random import Random
+from unittest.mock import patch
+
+import pytest
+
+from roamcheck.checker.explorer.enumeration.drawing import draw_candidate
+from roamcheck.checker.explorer.enumeration.space import (
+    DEFAULT_KINDS,
+    HEARTBEAT_KINDS,
+    PUBLISHER_MOVE,
+    EnumerationBounds,
+    ScenarioSize,
+    is_feasible,
+    to_scenario,
+)
+from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
+from roamcheck.checker.sweeps.scenarios.sources import generate_sources
+from roamcheck.model.scenario import as_data, from_data
+from support.commands import roamcheck
+
+SWEEP = ("sweep", "--master=none", "--out=out", "--max-states=1", "--seeds=0")
+
+
+def planned(folder, line):
+    """Return the result of a sweep that runs no job, and the scenarios of its plan."""
+    with patch("roamcheck.app.commands.sweep.execute_sweep", return_value=None) as execute:
+        result = roamcheck(*SWEEP, *line.split(), cwd=folder)
+    jobs = execute.call_args.args[0].jobs if execute.called else []
+    return result, [job.payload.config.scenario for job in jobs]
+
+
+def kinds_of(scenarios):
+    return {move.do for scenario in scenarios for move in scenario.moves} - {"publish"}
+
+
+@pytest.mark.parametrize("heartbeats", [False, True])
+def test_drawn_scenarios_are_valid_and_can_fire_all_their_moves(heartbeats):
+    kinds = (*(HEARTBEAT_KINDS if heartbeats else DEFAULT_KINDS), PUBLISHER_MOVE)
+    size = ScenarioSize(4, components=2, subscribers=2, publishers=2, filters=2, events=3, moves=4)
+    bounds = EnumerationBounds((size,), kinds, heartbeats=heartbeats)
+    candidates = [draw_candidate(Random(seed).randrange, bounds) for seed in range(25)]
+    assert {move[0] for candidate in candidates for move in candidate.moves} == {*kinds}
+    for candidate in candidates:
+        assert is_feasible(candidate)
+        scenario = from_data(as_data(to_scenario(candidate)), "drawn")
+        assert (len(scenario.brokers), len(scenario.leaders), len(scenario.events)) == (4, 2, 3)
+        assert {event.publisher for event in scenario.events} == {"p1", "p2"}
+
+
+@pytest.mark.integration
+def test_sweep_generates_partitions_and_merges_by_default(tmp_path):
+    _, scenarios = planned(tmp_path, "--generate 100")
+    assert len(scenarios) == 100
+    assert kinds_of(scenarios) == {"attach", "detach", "migrate", "link-down", "merge", "crash"}
+
+
+@pytest.mark.integration
+def test_sweep_generates_within_the_bounds(tmp_path):
+    line = "--generate 20 --seed 3 --brokers 5 --moves 2 --kinds link-down,merge --unordered"
+    _, scenarios = planned(tmp_path, line)
+    assert kinds_of(scenarios) == {"link-down", "merge"}
+    assert {(len(item.brokers), len(item.moves)) for item in scenarios} == {(5, 3)}
+    assert not any(move.after for item in scenarios for move in item.moves)
+    assert planned(tmp_path, f"{line} --out again")[1] == scenarios
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("protocol", "kinds"), [("phoenix", {"attach", "detach"}), ("simple-routing", set())]
+)
+def test_default_kinds_are_those_that_the_protocol_supports(tmp_path, protocol, kinds):
+    _, scenarios = planned(tmp_path, f"--generate 5 --protocol {protocol}")
+    assert (len(scenarios), kinds_of(scenarios)) == (5, kinds)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--kinds merge", "a merge needs two trees"),
+        ("--kinds swim", "unknown kind of move"),
+        ("--where x", "--where applies only with --enumerate"),
+        ("--leaders one", "--leaders applies only with --enumerate"),
+    ],
+)
+def test_bounds_that_cannot_be_honoured_are_refused(tmp_path, options, message):
+    result, _ = planned(tmp_path, f"--generate 5 {options}")
+    assert result.returncode == 2
+    assert message in result.stderr
+
+
+@pytest.mark.integration
+def test_released_seed_keeps_its_scenarios_and_is_not_resumed_with_others(tmp_path):
+    roamcheck(*SWEEP, "--generate=4", "--seed=0", cwd=tmp_path)
+    result, scenarios = planned(tmp_path, "--generate 4 --seed 0 --resume")
+    released = generate_sources(GenerationLimits(4, brokers=3), 0, ["mft-pubsub"])
+    assert scenarios == [source.scenario for source in released]
+    assert "add --moves" in result.stderr
+    result, _ = planned(tmp_path, "--generate 4 --resume")
+    assert result.returncode == 2
+    assert "checksum of the scenarios" in result.stderr
+
+
+@pytest.mark.integration
+def test_search_generates_the_moves_that_it_is_asked_for(tmp_path):
+    line = ["search", "--generate=20", "--moves=2", "--kinds=link-down,merge", "--json=-"]
+    result = roamcheck(*line, "--examples=20", cwd=tmp_path)
+    drawn = json.loads(result.stdout.splitlines()[0])["generated"]
+    assert result.returncode == 1
+    assert "link-down" in json.dumps(drawn)
+    assert "migrate" not in json.dumps(drawn)
+    assert roamcheck(*line, "--budget=1", cwd=tmp_path).returncode == 2

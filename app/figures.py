@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import re
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from math import isnan, nan
 from pathlib import Path
+from textwrap import wrap
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.sweeps.report.overview import HeatMap, heat_map, violation_rates
 from roamcheck.checker.text import escape_controls
 from roamcheck.nodes.errors import EngineSetupError
 
@@ -21,37 +20,20 @@ Row = Mapping[str, Any]
 FORMATS = ("svg", "png")
 MAX_RATE_BARS = 60
 MAX_COLUMNS = 100
+CELL_COLOURS = {"holds": "#d9edf7", "undecided": "#ffe5a8", "error": "#d9c8ec"}
 
 
 def draw_sweep_figures(folder: Path, summary: Row) -> list[Path]:
     """Write a sweep's figures and return their paths. Raises FileError, EngineSetupError."""
-    # The sweep of a Python model is plotted by parameter value, that of scenarios by protocol.
-    verdicts = summary.get("parameters", summary["verdicts"])
-    rates = summary["rates"]
-    figures = {"verdicts": lambda: plot_verdicts(verdicts)}
-    if rates:
-        figures["rates"] = lambda: plot_rates(rates)
+    figures = {"verdicts": lambda: plot_verdicts(heat_map(summary))}
+    if summary["rates"]:
+        figures["rates"] = lambda: plot_rates(violation_rates(summary))
     return write_figures(folder, figures)
-
-
-def group_label(row: Row) -> str:
-    """Return the name of the group of jobs that a row of a summary describes."""
-    # A row covers one value of a parameter, one combination of parameters ("label"), or one
-    # protocol in a sweep of scenarios.
-    if "parameter" in row:
-        return plot_text(f"{row['parameter']}={row['value']}")
-    names = ("label", "world") if "label" in row else ("protocol", "readings", "radio")
-    return plot_text(" ".join(row[name] for name in names if row[name]))
 
 
 def plot_text(text: str) -> str:
     """Escape a user's text, which Matplotlib would otherwise parse as a formula."""
     return escape_controls(text).replace("$", r"\$")
-
-
-def natural_order(text: str) -> list[tuple[int, str]]:
-    """Return a sort key that puts n=2 before n=10."""
-    return [(len(part) if part.isdigit() else 0, part) for part in re.split(r"(\d+)", text)]
 
 
 def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> list[Path]:
@@ -86,52 +68,41 @@ def write_figures(folder: Path, figures: Mapping[str, Callable[[], Figure]]) -> 
     return written
 
 
-def plot_verdicts(verdicts: Sequence[Row]) -> Figure:
-    """Return a heat map of the fraction of jobs that violate each property, by configuration.
-
-    Each of `verdicts` has the counts for one property in one group of jobs. Properties are the rows
-    of the map, and groups are its columns.
-    """
+def plot_verdicts(groups: HeatMap) -> Figure:
+    """Return a heat map with a row for each property. Each cell states its verdicts in words."""
+    from matplotlib import colormaps
     from matplotlib.figure import Figure
+    from matplotlib.patches import Rectangle
 
-    groups = sorted({*map(group_label, verdicts)}, key=natural_order)
-    columns = groups[:MAX_COLUMNS]
-    rows = list(dict.fromkeys(row["property"] for row in verdicts))
-    violated = Counter[tuple[str, str]]()
-    applicable = Counter[tuple[str, str]]()
-    for row in verdicts:
-        key = row["property"], group_label(row)
-        violated[key] += row["violated"]
-        # A row for one value of a parameter counts "combinations" instead of "jobs".
-        applicable[key] += row.get("combinations", row["jobs"]) - row["not_applicable"]
-    table = [
-        [violated[row, c] / applicable[row, c] if applicable[row, c] else nan for c in columns]
-        for row in rows
-    ]
-    # In inches: a margin plus a fixed size per cell, with room for at least four cells each way.
-    figure = Figure(figsize=(2 + 0.42 * max(len(columns), 4), 1.2 + 0.28 * max(len(rows), 4)))
-    axes = figure.add_subplot()
-    if not columns:
+    columns = [*groups][:MAX_COLUMNS]
+    rows = [*groups[columns[0]]] if columns else []
+    # In inches. The cells fill the figure, which grows around their labels when it is saved.
+    figure = Figure(figsize=(1.25 * max(len(columns), 2), 0.42 * max(len(rows), 1)))
+    axes = figure.add_axes((0, 0, 1, 1))
+    if not rows:
         axes.set_title("no verdicts to compare")
         return figure
-    if groups != columns:
+    if len(groups) > len(columns):
         axes.set_title(f"the first {MAX_COLUMNS} of {len(groups):,} columns")
-    image = axes.imshow(table, vmin=0, vmax=1, cmap="Reds", aspect="auto")
-    axes.set_xticks(range(len(columns)), columns, rotation=60, ha="right")
+    for x, column in enumerate(columns):
+        for y, counts in enumerate(groups[column].values()):
+            colour: Any = CELL_COLOURS.get(counts.status, "white")
+            if counts.violated:
+                # Even one violation among thousands is clearly red.
+                colour = colormaps["Reds"](0.25 + 0.55 * counts.share)
+            axes.add_patch(Rectangle((x - 0.5, y - 0.5), 1, 1, facecolor=colour, edgecolor="white"))
+            ink = "white" if counts.share > 0.6 else "black"  # legible on a dark cell
+            text = "\n".join(counts.phrases())
+            axes.text(x, y, text, ha="center", va="center", fontsize=6.5, color=ink)
+    labels = [
+        "\n".join(plot_text(line) for part in column for line in wrap(part, 20))
+        for column in columns
+    ]
+    axes.set_xticks(range(len(columns)), labels)
     axes.set_yticks(range(len(rows)), [*map(plot_text, rows)])
-    for y, fractions in enumerate(table):
-        for x, fraction in enumerate(fractions):
-            if not isnan(fraction):  # NaN where no job applies
-                axes.text(
-                    x,
-                    y,
-                    f"{fraction:.0%}",
-                    ha="center",
-                    va="center",
-                    fontsize=5,
-                    color="white" if fraction > 0.6 else "black",  # legible on a dark cell
-                )
-    figure.colorbar(image, ax=axes, label="fraction of explored jobs that violate the property")
+    axes.set_xlim(-0.5, len(columns) - 0.5)
+    axes.set_ylim(len(rows) - 0.5, -0.5)
+    axes.xaxis.tick_top()
     return figure
 
 
@@ -139,8 +110,7 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
     """Return a plot of the non-zero violation rates with their 95% confidence intervals."""
     from matplotlib.figure import Figure
 
-    violated = [row for row in rates if row["violated"]]
-    shown = sorted(violated, key=lambda row: -row["rate"])[:MAX_RATE_BARS]
+    shown = rates[:MAX_RATE_BARS]
     figure = Figure(figsize=(6, 1 + 0.18 * max(len(shown), 4)))
     axes = figure.add_subplot()
     positions = range(len(shown))
@@ -154,7 +124,7 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
     axes.errorbar(centres, positions, xerr=errors, fmt="o", markersize=3, capsize=2, linewidth=1)
     axes.set_yticks(
         positions,
-        [f"{plot_text(row['property'])} {group_label(row)} ({row['searches']})" for row in shown],
+        [plot_text(f"{row['property']}: {row['group']} ({row['searches']})") for row in shown],
     )
     axes.invert_yaxis()
     axes.set_xlim(0, 1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +21,14 @@ from roamcheck.app.options import (
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
 from roamcheck.checker.spark.failures import SparkJobError
-from roamcheck.checker.storage.files import require_writable_folder, write_text
+from roamcheck.checker.storage.files import (
+    require_writable_file,
+    require_writable_folder,
+    write_text,
+)
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import RoamcheckError, UsageError
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .sweep import SPARK_OPTIONS, require_pyarrow
 from .sweep_tables import print_report
@@ -30,7 +36,7 @@ from .sweep_tables import print_report
 REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
 
 
-@click.command("report", epilog="Example: roamcheck report sweep.d --figures figures")
+@click.command("report", epilog="Example: roamcheck report sweep.d --html report.html")
 @click.argument("folder", metavar="DIR")
 @add_options(SPARK_OPTIONS)
 @click.option(
@@ -40,35 +46,51 @@ REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
     f" or {REMOTE_TRACES} if that is on a cluster).",
 )
 @click.option("--figures", metavar="DIR", help="Draw figures into DIR, as SVG and PNG.")
+@click.option("--html", metavar="FILE", help="Write the report as one self-contained page.")
+@click.option(
+    "--model",
+    metavar="FILE.py",
+    help="The Python model that was swept. --html runs it to draw its traces.",
+)
 @common_options
 def sweep_report(
     folder: str,
     traces: str | None,
     figures: str | None,
+    html: str | None,
+    model: str | None,
     json_to: str | None,
     master: str | None,
     conf: tuple[str, ...],
 ) -> None:
     """Summarize the sweep in DIR, a path or a URI.
 
-    Prints verdicts, violation rates of the random searches, distinct causes with their shortest
-    traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For scenarios, it
-    adds pseudocode coverage.
+    Prints the result, verdicts, violation rates of the random searches, distinct causes with their
+    shortest traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For
+    scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
 
     Exit code: 0 success, 2 bad input, 3 Spark failed, 130 interrupted.
     """
     require_pyarrow()
     lines = report.JsonLines(json_to)
+    if html is None:
+        warn_unused(["model"], "without --html")
     try:
         default_traces = inspect_location(folder)
         if traces is None and not lines.quiet:
             traces = default_traces
         trace_folder = local_folder("--traces", traces)
         figure_folder = local_folder("--figures", figures)
+        if html is not None:
+            require_writable_file(Path(html))
         summary = run_queries(folder, master, spark_properties(master, conf))
+        texts = {cause["cause"]: cause["trace"] for cause in summary["causes"]}
         save_traces(summary["causes"], trace_folder)
+        if html is not None:
+            write_page(Path(html), folder, summary, texts, model)
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, summary)
         summary["figures"] = [*map(str, paths)]
+        summary["html"] = html
         lines.add(summary)
         lines.close()
     except SparkJobError as error:
@@ -135,7 +157,25 @@ def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> 
     ):
         set_status("reading the files")
         with open_sweep(folder, session) as store:
-            return summarize(store, printed_lines, set_status)
+            return summarize(store, known_lines, set_status)
+
+
+def known_lines(protocol: str) -> Collection[str]:
+    """Return the pseudocode lines of a bundled protocol. A report does not load a variant."""
+    return printed_lines(protocol) if protocol in KNOWN_PROTOCOLS else ()
+
+
+def write_page(
+    path: Path, folder: str, summary: dict[str, Any], texts: dict[str, str], model: str | None
+) -> None:
+    """Write the page of the sweep in `folder`. `texts` has the shortest trace of each cause."""
+    from roamcheck.app.pages.sweep_page import render_sweep
+
+    if "combinations" not in summary:
+        warn_unused(["model"], "on a sweep of scenarios")
+        model = None
+    with report.redirect_model_output():
+        write_text(path, render_sweep(folder, summary, texts, model))
 
 
 def save_traces(causes: list[dict[str, Any]], folder: Path | None) -> None:

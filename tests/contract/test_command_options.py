@@ -39,7 +39,7 @@ VALUES = examples(f"""
     --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
-    --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET
+    --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -196,6 +196,7 @@ FORMS = [
     ),
     Form(
         "report SWEEP --master none",
+        warned="model",
         reaches={SESSION: "master conf"},
         needs={"--master local[2]": "master conf"},
         slow=True,

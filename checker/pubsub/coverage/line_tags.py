@@ -7,6 +7,7 @@ journal version. `Protocol.margin` selects the one to cite.
 from __future__ import annotations
 
 import ast
+import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -57,6 +58,17 @@ def describe(lines: tuple[Lines, ...]) -> str:
         )
         source = part.source
     return "; ".join(citations)
+
+
+def parse_citations(citations: Iterable[str]) -> tuple[Lines, ...]:
+    """Merge texts such as "TR19 Alg. 6 l.13–16, 18" by algorithm. Other texts are skipped."""
+    numbers: dict[tuple[str, str], set[int]] = {}  # by (paper, algorithm)
+    for citation in citations:
+        if match := re.fullmatch(r"(\S+) (Alg\. \d+) l\.(.*)", citation):
+            cited = numbers.setdefault((match[1], match[2]), set())
+            for first, last in re.findall(r"(\d+)(?:–(\d+))?", match[3]):
+                cited.update(range(int(first), int(last or first) + 1))
+    return tuple(Lines(*listing, tuple(sorted(cited))) for listing, cited in numbers.items())
 
 
 class Legend:

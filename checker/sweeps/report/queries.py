@@ -8,6 +8,8 @@ MAX_ERRORS = 100
 # The columns by which verdicts are grouped, and those that name a job, for each kind of sweep.
 SCENARIO_GROUPS = "protocol, readings, radio, world, in_flight, bounce, client_links"
 SCENARIO_NAMES = "scenario, protocol, readings, radio"
+# Two configurations that agree in these columns differ only in their protocol.
+ALIKE = "scenario, place, readings, radio, world, in_flight, bounce, client_links"
 NETWORK_GROUPS = "number, label, world"
 NETWORK_NAMES = "network, label, world"
 
@@ -24,22 +26,83 @@ TOTALS = """
            sum(CAST(seconds * 1e6 AS BIGINT)) / 1e6 AS seconds
     FROM {jobs} GROUP BY seed IS NOT NULL, outcome ORDER BY searched, outcome"""
 
+# One row for each configuration and property: the violation with the shortest trace that any job
+# found, or else the exploration's verdict. Of a job that failed, only a violation is believed.
+BEST_VERDICTS = f"""
+    SELECT number, label, {SCENARIO_GROUPS}, property, length, why, seed,
+           CASE WHEN outcome = 'error' AND verdict IN ('holds', 'never') THEN 'unknown'
+                ELSE verdict END AS verdict
+    FROM (SELECT *, row_number() OVER (PARTITION BY number, property
+                                       ORDER BY verdict <> 'violated', length IS NULL, length, seed
+                                      ) AS ranking
+          FROM {{verdicts}}) AS ranked
+    WHERE ranking = 1"""
+
+
+def outcomes(groups: str) -> str:
+    """Count the configurations by their worst job. "no_verdicts" counts those that never ran."""
+    return f"""
+        SELECT {groups}, count(*) AS configurations,
+               count(*) FILTER (WHERE worst = 4) AS violated,
+               count(*) FILTER (WHERE worst = 3) AS errors,
+               count(*) FILTER (WHERE worst = 2) AS undecided,
+               count(*) FILTER (WHERE worst = 1) AS holds,
+               count(*) FILTER (WHERE worst = 0) AS not_applicable,
+               count(*) FILTER (WHERE worst = 1 AND is_bounded = 1) AS holds_bounded,
+               count(*) FILTER (WHERE counted = 0 AND worst = 3) AS no_verdicts
+        FROM (SELECT {groups}, count(states) AS counted,
+                     max(CASE WHEN bounded THEN 1 ELSE 0 END) AS is_bounded,
+                     max(CASE outcome WHEN 'violated' THEN 4 WHEN 'error' THEN 3 WHEN 'holds' THEN 1
+                                      WHEN 'not-applicable' THEN 0 ELSE 2 END) AS worst
+              FROM {{jobs}} GROUP BY number, {groups}) AS merged
+        GROUP BY {groups} ORDER BY {groups}"""
+
+
 SCENARIO_VERDICTS = f"""
-    SELECT {SCENARIO_GROUPS}, property, {VERDICT_COUNTS} FROM {{verdicts}} WHERE seed IS NULL
+    SELECT {SCENARIO_GROUPS}, property, {VERDICT_COUNTS} FROM ({BEST_VERDICTS}) AS best
     GROUP BY {SCENARIO_GROUPS}, property ORDER BY {SCENARIO_GROUPS}, property"""
+# The explorations that have exactly one counterpart under another protocol. A sweep numbers them in
+# the order in which the protocols were named, so side 1 is the first protocol.
+PAIRED = f"""
+    SELECT * FROM (
+        SELECT number AS paired, protocol AS side_protocol, {ALIKE},
+               row_number() OVER (PARTITION BY {ALIKE} ORDER BY number) AS side,
+               count(*) OVER (PARTITION BY {ALIKE}) AS alike,
+               min(protocol) OVER (PARTITION BY {ALIKE}) AS one_protocol,
+               max(protocol) OVER (PARTITION BY {ALIKE}) AS other_protocol,
+               first_value(ending) OVER (PARTITION BY {ALIKE} ORDER BY number) AS first_ending,
+               first_value(ending) OVER (PARTITION BY {ALIKE} ORDER BY number DESC) AS second_ending
+        FROM (SELECT *, CASE WHEN outcome IN ('error', 'not-applicable') THEN outcome
+                             WHEN complete THEN 'complete' ELSE 'incomplete' END AS ending
+              FROM {{jobs}} WHERE seed IS NULL) AS explorations
+    ) AS sides WHERE alike = 2 AND one_protocol <> other_protocol"""
+SIDES = f"""
+    SELECT side, side_protocol AS protocol,
+           count(*) FILTER (WHERE first_ending <> 'not-applicable'
+                               OR second_ending <> 'not-applicable') AS pairs,
+           count(*) FILTER (WHERE first_ending IN ('incomplete', 'error')
+                               OR second_ending IN ('incomplete', 'error')) AS incomplete
+    FROM ({PAIRED}) AS sides
+    GROUP BY side, side_protocol ORDER BY side, side_protocol"""
+# Both verdicts, for each pair and each property that at least one of the two violates.
+PAIRED_VIOLATIONS = f"""
+    SELECT {ALIKE}, property, first_ending, second_ending,
+           max(CASE WHEN side = 1 THEN verdict END) AS first_verdict,
+           max(CASE WHEN side = 2 THEN verdict END) AS second_verdict,
+           min(length) AS length
+    FROM ({PAIRED}) AS sides
+    JOIN (SELECT number, property, verdict, length FROM ({BEST_VERDICTS}) AS best) AS found
+      ON number = paired
+    GROUP BY {ALIKE}, property, first_ending, second_ending
+    HAVING count(*) FILTER (WHERE verdict = 'violated') > 0 ORDER BY {ALIKE}, property"""
 COVERED_LINES = "SELECT DISTINCT protocol, line FROM {passed} ORDER BY protocol, line"
 
 COMBINATIONS = f"""
     SELECT {NETWORK_GROUPS}, params, outcome, complete, bounded, states, fault_model
     FROM {{jobs}} WHERE seed IS NULL ORDER BY number"""
-# The verdict with the shortest trace of any job of a combination; without one, the exploration's.
-BEST_VERDICTS = f"""
+NETWORK_VERDICTS = f"""
     SELECT {NETWORK_GROUPS}, property, verdict, length, why, seed
-    FROM (SELECT *, row_number() OVER (PARTITION BY number, property
-                                       ORDER BY length IS NULL, length, seed) AS ranking
-          FROM {{verdicts}}) AS ranked
-    WHERE ranking = 1"""
-NETWORK_VERDICTS = f"{BEST_VERDICTS} ORDER BY number, property"
+    FROM ({BEST_VERDICTS}) AS best ORDER BY number, property"""
 # The denominators of these count jobs, because `no_exception` is listed only where it is violated.
 BY_PARAMETER = f"""
     SELECT parameter, value, property, combinations, {VERDICT_COUNTS}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from math import sqrt
 from typing import Any
 
 from roamcheck.checker.storage.filenames import safe_stem
@@ -12,17 +11,20 @@ from roamcheck.checker.sweeps.storage import Store
 from roamcheck.checker.sweeps.sweep import NETWORK
 
 from . import queries
+from .comparison import compare_protocols
 from .migration import sweep_manifest
+from .overview import result_sentences, with_rate
 from .sql import open_backend
 
-Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
 NETWORK_SECTIONS = {
+    "outcomes": queries.outcomes("network"),
     "combinations": queries.COMBINATIONS,
     "verdicts": queries.NETWORK_VERDICTS,
     "parameters": queries.BY_PARAMETER,
     "rates": queries.NETWORK_RATES,
 }
 SCENARIO_SECTIONS = {
+    "outcomes": queries.outcomes(queries.SCENARIO_GROUPS),
     "verdicts": queries.SCENARIO_VERDICTS,
     "rates": queries.SCENARIO_RATES,
     "coverage": queries.COVERED_LINES,
@@ -36,7 +38,7 @@ def summarize(
 ) -> dict[str, Any]:
     """Return every section of the report. A cause holds the text of its shortest trace.
 
-    `printed_lines` returns the pseudocode lines of a published protocol.
+    `printed_lines` returns the pseudocode lines of a protocol, or none if they are unknown.
     Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt.
     """
     manifest = sweep_manifest(store)
@@ -46,6 +48,10 @@ def summarize(
         for number, (name, query) in enumerate(sections.items(), 1):
             on_progress(f"query {number} of {len(sections)}: {name}")
             results[name] = backend.rows(query)
+        comparison = None
+        if len({row.get("protocol") for row in results["outcomes"]} - {None}) == 2:
+            on_progress("comparing the protocols")
+            comparison = compare_protocols(backend)
     results["rates"] = [*map(with_rate, results["rates"])]
     if "coverage" in results:
         results["coverage"] = coverage(results["coverage"], printed_lines)
@@ -54,13 +60,15 @@ def summarize(
     # Count the exhaustive checks, one per configuration. "searched" marks random searches, and
     # "questions" is the number of configurations that were planned.
     explored = sum(row["jobs"] for row in results["totals"] if not row["searched"])
-    return {
+    summary = {
         "kind": manifest["kind"],
         "questions": max(manifest["questions"], explored),  # --resume can extend a grid
         "explored": explored,
         "asked": manifest["asked"],
         **results,
+        "comparison": comparison,
     }
+    return {**summary, "result": result_sentences(summary)}
 
 
 def section_queries(kind: str) -> dict[str, str]:
@@ -75,17 +83,6 @@ def section_queries(kind: str) -> dict[str, str]:
     }
 
 
-def with_rate(row: Row) -> Row:
-    """Return `row` with its violation rate and the 95% Wilson confidence interval."""
-    searches = row["searches"]
-    rate = row["violated"] / searches
-    centre = rate + Z_95 * Z_95 / 2 / searches
-    half = Z_95 * sqrt(rate * (1 - rate) / searches + Z_95 * Z_95 / 4 / searches**2)
-    scale = 1 + Z_95 * Z_95 / searches
-    low, high = max(0.0, (centre - half) / scale), min(1.0, (centre + half) / scale)
-    return {**row, "rate": rate, "low": low, "high": high}
-
-
 def coverage(covered: list[Row], printed_lines: Callable[[str], Collection[str]]) -> list[Row]:
     """Return, per protocol, how many pseudocode lines were covered and which were not."""
     by_protocol: dict[str, set[str]] = {}
@@ -94,6 +91,8 @@ def coverage(covered: list[Row], printed_lines: Callable[[str], Collection[str]]
     result = []
     for protocol, lines in sorted(by_protocol.items()):
         printed = printed_lines(protocol)
+        if not printed:
+            continue
         result.append(
             {
                 "protocol": protocol,

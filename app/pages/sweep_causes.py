@@ -1,0 +1,233 @@
+"""The causes on a sweep's page: each in words, with its pseudocode and its shortest trace."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from roamcheck.checker.html import escape
+from roamcheck.checker.loading import loader
+from roamcheck.checker.pubsub import trace_format
+from roamcheck.checker.pubsub.coverage.instrumentation import source, tags
+from roamcheck.checker.pubsub.coverage.line_tags import (
+    Lines,
+    describe,
+    format_ranges,
+    parse_citations,
+)
+from roamcheck.checker.storage.files import write_text
+from roamcheck.checker.sweeps.report import overview
+from roamcheck.checker.sweeps.report.overview import Row, plural
+from roamcheck.checker.sweeps.report.summary import trace_name
+from roamcheck.checker.traces import network_format
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.spec.messages import describe as describe_message
+from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.protocols import ALGORITHMS, KNOWN_PROTOCOLS
+
+from . import page
+from .chart import fit_chart
+from .export import view_of
+from .view import TraceView
+
+# These keep the page small. The first cause of each protocol and property is always drawn.
+MAX_DRAWN_CAUSES = 300
+MAX_DRAWN_CHARACTERS = 2_000_000
+MAX_LISTED_CAUSES = 1_000
+
+
+def render_causes(causes: Sequence[Row], texts: Mapping[str, str], model: str | None) -> str:
+    """Return the causes, grouped by protocol and property.
+
+    `texts` has the shortest trace of each. That of a network is drawn only with its `model`.
+    """
+    groups: dict[tuple[str, str], list[str]] = {}
+    size = 0
+    ranked = overview.varied_first(causes)
+    for number, cause in enumerate(ranked[:MAX_LISTED_CAUSES]):
+        items = groups.setdefault((cause.get("protocol", ""), cause["property"]), [])
+        if not items or (number < MAX_DRAWN_CAUSES and size < MAX_DRAWN_CHARACTERS):
+            items.append(drawn_cause(cause, texts[cause["cause"]], model, is_open=number == 0))
+        else:
+            items.append(listed_cause(cause))
+        size += len(items[-1])
+    parts = []
+    for (protocol, name), (first, *others) in groups.items():
+        title = f"{protocol} violates {name}" if protocol else name
+        meaning = PROPERTIES[name].description if protocol and name in PROPERTIES else ""
+        parts.append(f"<h3>{escape(title)}</h3>")
+        if meaning:
+            parts.append(f'<p class="over">The property: {escape(meaning)}.</p>')
+        parts.append(first)
+        if others:
+            label = plural(len(others), "more cause")
+            parts.append(
+                f'<details class="more"><summary>{label}</summary>{"".join(others)}</details>'
+            )
+    if len(causes) > MAX_LISTED_CAUSES:
+        parts.append(f"<p>And {len(causes) - MAX_LISTED_CAUSES:,} more; --json has all.</p>")
+    return "".join(parts)
+
+
+def extent(cause: Row) -> str:
+    """Return how often a cause occurs, and where its shortest trace is from."""
+    if "scenario" in cause:
+        settings = (overview.setting_text(name, cause[name]) for name in ("radio", "readings"))
+        where = f"in {cause['scenario']} ({', '.join(settings)})"
+    else:
+        where = f"with {overview.combination_name(cause)}"
+    count = plural(cause["questions"], "configuration")
+    return f"In {count}. Shortest trace: {plural(cause['length'], 'step')} {where}."
+
+
+def replay_hint(cause: Row) -> str:
+    if cause["trace"] is None:
+        return ""
+    return f"<code>{escape(overview.replay_command(cause))}</code>"
+
+
+def listed_cause(cause: Row) -> str:
+    """Return a cause for whose trace the page has no room."""
+    lines = describe(parse_citations(cause["cause_lines"] or ()))
+    facts = extent(cause) + (f" It runs {lines}." if lines else "")
+    heading = f"<b>Fails: {escape(cause['conjunct'])}</b><small>{escape(facts)}</small>"
+    return f'<div class="cause listed">{heading}{replay_hint(cause)}</div>'
+
+
+def drawn_cause(cause: Row, text: str, model: str | None, is_open: bool) -> str:
+    view = replayed(cause, text, model)
+    if isinstance(view, str):
+        sentence = f"Fails: {cause['conjunct']}"
+        detail = ""
+        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
+    else:
+        sentence = view.sentence or cause["conjunct"]
+        detail = f"<p>{escape(view.detail)} {escape(critical_step(view))}</p>"
+        trace = chart(view)
+    heading = f"<b>{escape(sentence)}</b><small>{escape(extent(cause))}</small>"
+    return (
+        f'<details class="cause"{" open" if is_open else ""}><summary>{heading}</summary>'
+        f"{detail}{trace}{pseudocode(cause)}{replay_hint(cause)}</details>"
+    )
+
+
+# ---- the trace -----------------------------------------------------------------------------------
+
+
+def replayed(cause: Row, text: str, model: str | None) -> TraceView | str:
+    """Return the view of a cause's trace, or why there is none.
+
+    Reading a sweep never runs a user's code, unless the user names it. A `model` that cannot be
+    loaded raises RoamcheckError.
+    """
+    if "network" in cause and model is None:
+        return "These are the recorded steps. To draw them, pass --model FILE.py to the report."
+    with TemporaryDirectory(prefix="roamcheck-report-") as folder:
+        path = Path(folder, trace_name(dict(cause)))
+        write_text(path, text)
+        try:
+            return view_of(loader.replay_loaded(*loader.load_recording(str(path), model)))
+        except RoamcheckError as error:
+            reason = str(error).replace(f"{path}: ", "")
+            return f"These are the recorded steps. They could not be replayed: {reason}"
+
+
+def critical_step(view: TraceView) -> str:
+    if view.point_of_no_return is None or not view.rows[view.point_of_no_return].code_summary:
+        return ""
+    number = view.step_numbers[view.point_of_no_return]
+    lines = view.rows[view.point_of_no_return].code_summary
+    return f"Step {number} runs {lines}."
+
+
+def chart(view: TraceView) -> str:
+    """Return the sequence chart of a trace's own page, without its controls."""
+    drawing = fit_chart(view)
+    sizes = f"--lanes:{len(view.lanes)};--pitch:{drawing.pitch}px;--row:{drawing.row_height}px"
+    heads = "".join(page.lane_headers(view))
+    steps = "".join(page.step_items(view))
+    end = f'<p class="end bad">{escape(view.end)}</p>'
+    rows = f'<div class="rows">{drawing.svg()}<ol>{steps}</ol>{end}</div>'
+    markup = f'<div class="heads">{heads}</div>{rows}'
+    # User text is escaped, so this finds only tags.
+    markup = markup.replace("<button ", "<button disabled ")
+    return f'<div class="scroll"><div class="trace" style="{sizes}">{markup}</div></div>'
+
+
+def recorded_steps(cause: Row, text: str) -> str:
+    """Return the steps as the trace file states them, which needs no model."""
+    loads = network_format.loads if "network" in cause else trace_format.loads
+    try:
+        recording = loads(text, "the trace")
+    except RoamcheckError:
+        return f"<pre>{escape(text)}</pre>"
+    lines = []
+    for step in recording.steps:
+        message = "" if step.message is None else f"  {describe_message(step.message)}"
+        lines.append(f"{step.number:3}  {step}{message}")
+    if (loop := recording.header.loop) is not None:
+        lines.append(f"Steps {loop + 1}–{len(recording.steps)} repeat forever.")
+    if (violation := recording.header.violation) is not None:
+        lines.append(f"Violation: {violation}")
+    listing = "\n".join(lines)
+    return f"<pre>{escape(listing)}</pre>"
+
+
+# ---- the pseudocode ------------------------------------------------------------------------------
+
+
+def pseudocode(cause: Row) -> str:
+    """Return the lines that a cause executes, as the bundled algorithms transcribe them."""
+    cited = parse_citations(cause["cause_lines"] or ())
+    if not cited:
+        return ""
+    parts = [f"<summary>Pseudocode that the trace runs: {escape(describe(cited))}</summary>"]
+    if cause["protocol"] not in KNOWN_PROTOCOLS:
+        parts.append('<p class="over">These are the original lines; the variant replaces some.</p>')
+    for lines in cited:
+        listing = "\n".join(transcription(lines))
+        parts.append(
+            f"<h4>{escape(f'{lines.source} {lines.algorithm}')}</h4><pre>{escape(listing)}</pre>"
+        )
+    return f'<details class="code">{"".join(parts)}</details>'
+
+
+def transcription(lines: Lines) -> Iterator[str]:
+    """Yield the Python source of these lines, with the paper's numbers in the margin."""
+    algorithm = f"{lines.source} {lines.algorithm}"
+    for module in ALGORITHMS:
+        quoted: dict[int, set[int]] = {}  # by source line: the numbers that it cites
+        for line, spans in tags(module).items():
+            cited = (span for span in spans if span.algorithm == algorithm)
+            if numbers := {number for span in cited for number in lines.numbers if number in span}:
+                first, *others = statement_at(module, line)
+                quoted.setdefault(first, set()).update(numbers)
+                quoted.update((other, set()) for other in others)
+        texts = source(module).split("\n")
+        for line in sorted(quoted):
+            # Without this mark, a line would seem to belong to the `if` that is quoted above it.
+            if line - 1 not in quoted and line != min(quoted):
+                yield f"{'⋮':>6}"
+            code = re.sub(r"\s*# .*", "", texts[line - 1])
+            yield f"{format_ranges(tuple(sorted(quoted[line]))):>6}  {code}"
+
+
+def statement_at(module: str, line: int) -> range:
+    """Return the lines of the statement on a line. Of a block, only the header counts."""
+    spans = [span for span in statement_spans(module) if span[0] <= line <= span[1]]
+    first, last = spans[-1] if spans else (line, line)
+    return range(first, last + 1)
+
+
+@cache
+def statement_spans(module: str) -> list[tuple[int, int]]:
+    spans = []
+    for node in ast.walk(ast.parse(source(module))):
+        if isinstance(node, ast.stmt) and not isinstance(node, ast.Match):
+            body = getattr(node, "body", None)
+            spans.append((node.lineno, body[0].lineno - 1 if body else node.end_lineno or 0))
+    return spans

@@ -1,0 +1,247 @@
+"""The report of a sweep as one self-contained HTML page, which has no script."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
+
+from roamcheck.checker.html import escape
+from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.sweeps.report import overview
+from roamcheck.checker.sweeps.report.overview import Counts, Row, plural
+from roamcheck.checker.sweeps.report.queries import MAX_ERRORS
+from roamcheck.spec.properties import PROPERTIES
+
+from .chart import MARKERS
+from .page import ASSETS, stylesheet
+from .sweep_causes import render_causes
+
+MAX_COLUMNS = 100
+MAX_ROWS = 500
+VISIBLE_ROWS = 8  # the others of a long table are folded
+# By key in the summary's "outcomes": the word for it, which is also its CSS class.
+OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided", "holds": "holds"}
+
+
+def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: str | None) -> str:
+    """Return the page. `texts` has the shortest trace by cause. `model` is a network's file."""
+    sections = {
+        "Verdicts": heat_map(summary),
+        "Fixed and broken": comparison(summary),
+        "Combinations": combinations(summary),
+        "Errors": errors(summary),
+        "Causes": causes(summary, texts, model),
+        "Rates": rates(summary),
+        "Coverage": coverage(summary),
+    }
+    shown = [(title, markup) for title, markup in sections.items() if markup]
+    links = "".join(f'<a href="#s{n}">{title}</a>' for n, (title, _) in enumerate(shown))
+    body = "".join(
+        f'<section id="s{n}"><h2>{title}</h2>{markup}</section>'
+        for n, (title, markup) in enumerate(shown)
+    )
+    headline, *others = summary["result"]
+    style = stylesheet() + (ASSETS / "sweep_page.css").read_text(encoding="utf-8")
+    return (
+        '<!doctype html>\n<html lang="en"><meta charset="utf-8">'
+        '<meta name="viewport" content="width=device-width">'
+        f'<title>{escape(f"Sweep {location}")}</title><link rel="icon" href="data:,">'
+        f"<style>{style}</style>"
+        f'<svg width="0" height="0" style="position:absolute"><defs>{MARKERS}</defs></svg>'
+        f'<article><p class="over">{escape(effort(location, summary))}</p>'
+        f"<h1>{escape(headline)}</h1>{''.join(f'<p>{escape(text)}</p>' for text in others)}"
+        f"{outcome_bars(summary)}<nav>{links}</nav>{body}</article></html>\n"
+    )
+
+
+def effort(location: str, summary: Row) -> str:
+    searches = sum(row["jobs"] for row in summary["totals"] if row["searched"])
+    states = sum(row["states"] for row in summary["totals"])
+    counts = f"{plural(summary['explored'], 'configuration')} · {plural(states, 'state')}"
+    sampled = f"{searches:,} random search{'' if searches == 1 else 'es'}"
+    return f"roamcheck report {location} · {counts} · {sampled}"
+
+
+def note(text: str) -> str:
+    return f'<p class="over">{escape(text)}</p>'
+
+
+def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    """Return a table whose cells are already HTML. A long one is folded, and then cut off."""
+
+    def part(some: Sequence[Sequence[str]]) -> str:
+        head = "".join(f"<th>{escape(name)}</th>" for name in columns)
+        body = "".join(f"<tr>{''.join(f'<td>{cell}</td>' for cell in row)}</tr>" for row in some)
+        return f'<div class="scroll"><table class="list"><tr>{head}</tr>{body}</table></div>'
+
+    if len(rows) <= VISIBLE_ROWS + 2:
+        return part(rows)
+    rest = part(rows[VISIBLE_ROWS:MAX_ROWS])
+    if len(rows) > MAX_ROWS:
+        rest += note(f"And {len(rows) - MAX_ROWS:,} more; --json has all.")
+    label = f"{len(rows) - VISIBLE_ROWS:,} more"
+    return f"{part(rows[:VISIBLE_ROWS])}<details><summary>{label}</summary>{rest}</details>"
+
+
+def text_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    return table(columns, [[*map(escape, row)] for row in rows])
+
+
+# ---- the sections --------------------------------------------------------------------------------
+
+
+def outcome_bars(summary: Row) -> str:
+    """Return a bar for each protocol, divided by the outcomes of its configurations."""
+    bars = []
+    for name, counts in overview.outcomes_by_model(summary).items():
+        parts = "".join(
+            f'<span class="{word}" style="flex-grow:{counts[key]}">{word}: {counts[key]:,}</span>'
+            for key, word in OUTCOMES.items()
+            if counts[key]
+        )
+        bars.append(f"<b>{escape(name)}</b><div>{parts}</div>")
+    return f'<div class="bars">{"".join(bars)}</div>'
+
+
+def heat_map(summary: Row) -> str:
+    groups = overview.heat_map(summary)
+    columns = [*groups][:MAX_COLUMNS]
+    if not columns or not groups[columns[0]]:
+        return ""
+    is_network = "combinations" in summary
+    head = "".join(
+        f'<th colspan="{len([*same])}" class="group">{escape(name)}</th>'
+        for name, same in groupby(column[0] for column in columns)
+    )
+    rows = [f"<tr><td></td>{head}</tr>"]
+    if len(columns[0]) > 1:
+        settings = ("<br>".join(map(escape, column[1:])) for column in columns)
+        rows.append(f"<tr><td></td>{''.join(f'<th>{text}</th>' for text in settings)}</tr>")
+
+    def is_required(name: str) -> bool:
+        return is_network or name not in PROPERTIES or PROPERTIES[name].required
+
+    def urgency(name: str) -> tuple[bool, bool]:
+        is_violated = any(cells[name].violated for cells in groups.values())
+        return not is_violated, not is_required(name)
+
+    for name in sorted(groups[columns[0]], key=urgency):
+        meaning = "" if is_network or name not in PROPERTIES else PROPERTIES[name].description
+        remark = "" if is_required(name) else "<small>not required by default</small>"
+        cells = "".join(heat_cell(groups[column][name]) for column in columns)
+        rows.append(
+            f'<tr><th scope="row" title="{escape(meaning)}">{escape(name)}{remark}</th>{cells}</tr>'
+        )
+    notes = [
+        "Cells count configurations. Undecided: no violation was found, but not every state was"
+        " explored."
+    ]
+    if any(row["verdict"] == "never" for row in summary["verdicts"] if is_network):
+        notes.append("A goal that is unreachable counts as violated.")
+    if not is_network and (shared := overview.shared_settings(summary)):
+        notes.append(f"In every configuration: {shared}.")
+    if len(groups) > len(columns):
+        notes.append(f"These are the first {MAX_COLUMNS} of {len(groups):,} columns.")
+    grid = f'<table class="heat">{"".join(rows)}</table>'
+    return f'<div class="scroll">{grid}</div>{note(" ".join(notes))}'
+
+
+def heat_cell(counts: Counts) -> str:
+    first, *others = counts.phrases()
+    rest = f"<small>{', '.join(others)}</small>" if others else ""
+    style = f' style="--share:{counts.share:.0%}"' if counts.violated else ""
+    return f'<td class="{counts.status.replace(" ", "-")}"{style}>{first}{rest}</td>'
+
+
+def comparison(summary: Row) -> str:
+    compared = summary["comparison"]
+    if not compared:
+        return ""
+    titles = overview.change_titles(compared) | {"both_violate": "violated by both"}
+    parts = [note("Only configurations that differ in nothing but the protocol are compared.")]
+    for change, title in titles.items():
+        changes = overview.changes_by_configuration(summary, change)
+        count = plural(len(changes), "configuration") if changes else "nothing"
+        heading = escape(f"{title[0].upper()}{title[1:]}: {count}")
+        rows = [(scenario, setting, ", ".join(names)) for scenario, setting, names in changes]
+        if any(setting for _, setting, _ in rows):
+            listing = text_table(["scenario", "settings", "properties"], rows)
+        else:
+            listing = text_table(["scenario", "properties"], [row[::2] for row in rows])
+        if change in ("broken", "fixed"):
+            parts.append(f'<h3 class="{change if changes else ""}">{heading}</h3>')
+            parts.append(listing if changes else "")
+        elif changes:
+            parts.append(f'<details class="other"><summary>{heading}</summary>{listing}</details>')
+    return "".join(parts)
+
+
+def combinations(summary: Row) -> str:
+    if not summary.get("combinations"):
+        return ""
+    properties, rows = overview.combination_table(summary, VISIBLE_ROWS)
+    cells = (
+        [overview.combination_name(row), *verdicts, "; ".join(row["fault_model"] or ())]
+        for row, verdicts in rows
+    )
+    return text_table(["parameters", "states", *properties, "fault model"], cells)
+
+
+def errors(summary: Row) -> str:
+    rows = []
+    for row in summary["errors"]:
+        seed = None if row["seed"] is None else f"seed {row['seed']}"
+        name = row.get("label") or row.get("scenario") or row["place"]
+        job = ", ".join(filter(None, (name, row.get("protocol"), row.get("radio"), seed)))
+        rows.append([job, row["error"]])
+    if not rows:
+        return ""
+    limit = note(f"Only the first {MAX_ERRORS} are listed.") if len(rows) == MAX_ERRORS else ""
+    return text_table(["job", "error"], rows) + limit
+
+
+def causes(summary: Row, texts: Mapping[str, str], model: str | None) -> str:
+    if not summary["causes"]:
+        is_violated = any(row.get("verdict") == "violated" for row in summary["verdicts"])
+        return note("This folder stores no traces; repeat the sweep to get them.") * is_violated
+    lines = "" if "combinations" in summary else " and run the same lines of pseudocode"
+    count = plural(len(summary["causes"]), "cause")
+    introduction = note(
+        f"{count}. Violations have one cause if they fail the same condition{lines}."
+    )
+    return introduction + render_causes(summary["causes"], texts, model)
+
+
+def rates(summary: Row) -> str:
+    if not summary["rates"]:
+        return ""
+    rows = [
+        [
+            escape(row["property"]),
+            escape(row["group"]),
+            f"{row['violated']:,} of {row['searches']:,}",
+            f"{row['rate']:.0%} ({row['low']:.0%}–{row['high']:.0%})",
+            f'<div class="rate" style="--low:{row["low"]:.1%};--high:{row["high"]:.1%};'
+            f'--rate:{row["rate"]:.1%}"></div>',
+        ]
+        for row in overview.violation_rates(summary)
+    ]
+    if not rows:
+        return "<p>No random search found a violation.</p>"
+    introduction = note(
+        "Configurations too large to explore were searched at random, once per seed. This is how"
+        " often a search found a violation, with a 95% Wilson interval."
+    )
+    return introduction + table(["property", "configurations", "searches", "rate", "0–100%"], rows)
+
+
+def coverage(summary: Row) -> str:
+    rows = [
+        [
+            row["protocol"],
+            f"{row['passed']} of {row['lines']}",
+            describe(parse_citations(row["never"])) or "none",
+        ]
+        for row in summary.get("coverage", ())
+    ]
+    return text_table(["protocol", "pseudocode lines run", "never run"], rows) if rows else ""

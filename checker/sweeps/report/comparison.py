@@ -1,0 +1,64 @@
+"""What the second of two protocols fixed and broke, in configurations that are otherwise equal."""
+
+from __future__ import annotations
+
+from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+
+from . import queries
+from .sql import Backend
+
+# By the status under the first and under the second protocol.
+CHANGES = {
+    ("violated", "holds"): "fixed",
+    ("holds", "violated"): "broken",
+    ("violated", "violated"): "both_violate",
+    ("violated", "undecided"): "second_undecided",
+    ("undecided", "violated"): "first_undecided",
+    ("violated", "not-applicable"): "second_not_applicable",
+    ("not-applicable", "violated"): "first_not_applicable",
+}
+ALIKE_COLUMNS = queries.ALIKE.split(", ")
+
+
+def compare_protocols(backend: Backend) -> Row | None:
+    """Return the violations of either protocol by kind of change, or None if nothing is alike."""
+    sides = backend.rows(queries.SIDES)
+    if len(sides) != 2:
+        return None
+    rows = backend.rows(queries.PAIRED_VIOLATIONS)
+    exceptions = {configuration(row): row for row in rows if row["property"] == NO_EXCEPTION}
+    changes: dict[str, list[Row]] = {change: [] for change in CHANGES.values()}
+    for row in rows:
+        exception = exceptions.get(configuration(row))
+        change = CHANGES[status(row, "first", exception), status(row, "second", exception)]
+        changes[change].append({name: row[name] for name in (*ALIKE_COLUMNS, "property", "length")})
+    first, second = sides
+    return {
+        "first": first["protocol"],
+        "second": second["protocol"],
+        "pairs": first["pairs"],
+        "incomplete": first["incomplete"],
+        **changes,
+    }
+
+
+def configuration(row: Row) -> tuple[str, ...]:
+    return tuple(row[name] for name in ALIKE_COLUMNS)
+
+
+def status(row: Row, side: str, exception: Row | None) -> str:
+    """Return a property's status on one side. `exception` is the pair's row of NO_EXCEPTION."""
+    verdict = row[f"{side}_verdict"]
+    ending = row[f"{side}_ending"]
+    if verdict in ("violated", "not-applicable"):
+        return str(verdict)
+    # No execution continues after an exception, so a handler that raises has fixed nothing.
+    if ending == "error" or (exception and exception[f"{side}_verdict"] == "violated"):
+        return "undecided"
+    if verdict is not None:
+        return "holds" if verdict == "holds" else "undecided"
+    # NO_EXCEPTION is listed only where it is violated.
+    if row["property"] == NO_EXCEPTION and ending != "not-applicable":
+        return "holds" if ending == "complete" else "undecided"
+    return "not-applicable"

@@ -16,6 +16,7 @@ PRELOADED_MODULES = (
     "pyspark.sql.conversion",
     "pyspark.sql.pandas.serializers",
     "roamcheck.checker.spark.shipping",
+    "roamcheck.checker.sweeps.networks",
     "roamcheck.checker.sweeps.pipeline",
     "roamcheck.checker.engines.distributed.tasks",
 )

@@ -21,6 +21,7 @@ MIN_CHUNK_SECONDS, MAX_CHUNK_SECONDS = 1.0, 8.0
 MAX_CHUNK_JOBS = 256
 CHUNKS_PER_SLOT = 4  # of the remaining work
 BLOCK_JOBS = 256
+GOLDEN_RATIO = (1 + 5**0.5) / 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +80,11 @@ def run_job(execute: JobFunction, job: Job) -> Row:
         row = execute(job)
     except Exception as error:
         row = {"error": describe_job_error(error)}
-    return row | {
+    return row | bookkeeping(job, start_time)
+
+
+def bookkeeping(job: Job, start_time: float) -> Row:
+    return {
         "job": job.key,
         "number": job.number,
         "seed": job.seed,
@@ -97,6 +102,23 @@ def describe_job_error(error: Exception) -> str:
     return f"roamcheck failed: {type(error).__name__}: {error}"
 
 
+def longest_first(jobs: Iterable[Job]) -> list[Job]:
+    """Sort jobs by cost, and scatter those whose cost says nothing about their configuration.
+
+    Neighbours in a grid take similar times, so the slow ones would end up in one task. Taking every
+    n-th job only moves the problem to a parameter with n values. The fractional parts of the
+    multiples of the golden ratio have no period, and spread any run of neighbours evenly.
+    """
+
+    def rank(entry: tuple[int, Job]) -> tuple[float, float]:
+        index, job = entry
+        # The explorations of a scenario have estimates, and stay together to share caches.
+        is_estimated = job.cost != DEFAULT_COST and job.seed is None
+        return -job.cost, index if is_estimated else index * GOLDEN_RATIO % 1
+
+    return [job for _, job in sorted(enumerate(jobs), key=rank)]
+
+
 def make_chunks(jobs: Iterable[Job], slots: int) -> list[list[Job]]:
     """Group jobs into chunks of one Spark task each, the longest jobs first.
 
@@ -105,7 +127,7 @@ def make_chunks(jobs: Iterable[Job], slots: int) -> list[list[Job]]:
     `slots` is the number of tasks that can run at once, and a job's `cost` is its estimated
     seconds.
     """
-    ordered = sorted(jobs, key=lambda job: -job.cost)
+    ordered = longest_first(jobs)
     remaining = sum(job.cost for job in ordered)
     # A chunk gets 1/`shares` of the remaining seconds. The lower limit keeps Spark's cost per task
     # small, but gives way in a short sweep, so that every slot still gets work.

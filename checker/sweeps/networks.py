@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass, field
+from io import StringIO
 from typing import ClassVar
 
 from roamcheck.checker.loading.factories import as_params
@@ -18,10 +20,14 @@ from roamcheck.checker.system import System
 from roamcheck.nodes.errors import ModelError
 
 from .grid import Point
+from .isolation import CAN_FORK, ForkedFunction, ProcessDiedError
 from .jobs import Job, JobList, signature
 from .rows import JobChecker, JobLimits
 from .schema import Row
 from .sweep import NETWORK, Plan
+
+MAX_SAMPLE_ERRORS = 3
+MAX_SAMPLE_DEATHS = 100
 
 
 @dataclass(frozen=True)
@@ -109,14 +115,34 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
     """Load the first, middle or last point. If all three fail, the model itself is at fault.
 
     A point is one combination of parameter values. The first of the three that loads is returned.
+    One that would kill this process is left to its job, and another point takes its place.
     """
-    errors = []
-    for index in sorted({0, len(points) // 2, len(points) - 1}):
+
+    def load(index: int) -> System:
+        return target.load(params=as_params(points[index]), world=world)
+
+    def rehearse(index: int) -> None:
+        logging.disable()  # the real load reports everything
+        with suppress(Exception), redirect_stdout(StringIO()), redirect_stderr(StringIO()):
+            load(index).builder().with_model(lambda _: None)
+
+    errors: list[ModelError] = []
+    deaths: list[str] = []
+    for index in dict.fromkeys([0, len(points) // 2, len(points) - 1, *range(len(points))]):
         try:
-            return target.load(params=as_params(points[index]), world=world)
+            if CAN_FORK:
+                with closing(ForkedFunction(rehearse)) as rehearsal:
+                    rehearsal(index)
+            return load(index)
+        except ProcessDiedError as death:
+            deaths.append(str(death))
         except ModelError as error:
             errors.append(error)
-    raise errors[0]
+        if len(errors) == MAX_SAMPLE_ERRORS or len(deaths) == MAX_SAMPLE_DEATHS:
+            break
+    if errors:
+        raise errors[0]
+    raise ModelError(f"the process that built the model {deaths[0]}; check it alone to see why")
 
 
 def grid_jobs(digest: str, points: Sequence[Point], worlds: Sequence[str | None]) -> Iterator[Job]:

@@ -1,9 +1,9 @@
-"""Runs the jobs that a store has no result for, on the store's Spark session or in this process."""
+"""Runs the jobs that a store has no result for, on the store's Spark session or without Spark."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING
@@ -12,7 +12,8 @@ from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.spark import session as sessions
 from roamcheck.checker.spark.failures import SparkJobError
 
-from .jobs import MAX_CHUNK_JOBS, Job, JobFunction, JobList, run_job
+from .isolation import JobProcess
+from .jobs import MAX_CHUNK_JOBS, Job, JobFunction, JobList
 from .local_store import LocalStore
 from .parquet import to_table
 from .schema import Row
@@ -97,11 +98,11 @@ def run_in_process(
     """Run the jobs in order. A kill loses the running job and less than FLUSH_SECONDS of others."""
     rows: list[Row] = []
     flush_time = monotonic()
-    with defer_interrupts():
+    with defer_interrupts(), closing(JobProcess(execute)) as process:
         try:
             for done, job in enumerate(jobs):
                 on_progress(f"{done:,} of {len(jobs):,} jobs")
-                rows.append(run_job(execute, job))
+                rows.append(process.run(job))
                 if monotonic() - flush_time > FLUSH_SECONDS or len(rows) == MAX_CHUNK_JOBS:
                     store.append(to_table(rows, store.schema))
                     rows = []

@@ -22,6 +22,7 @@ from .schema import Row
 
 MAX_SEEDS = 1_000_000
 OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
+NAMING_COLUMNS = ("protocol", "readings", "world", "radio")
 DEFAULTS: Row = {
     "complete": False,
     "bounded": False,
@@ -84,16 +85,30 @@ class JobChecker(ABC):
         """Run the job and return its row.
 
         A failure becomes an error row, unless it is a fault of the machine, which is raised so that
-        Spark retries the task. "tabled" is the name of the default exhaustive engine.
+        Spark retries the task.
         """
-        engine = "tabled" if job.seed is None else self.limits.strategy
-        row = DEFAULTS | {"engine": engine, "version": __version__} | self.identify(job)
+        row = self.blank_row(job)
         try:
             return row | self.columns(self.run(job))
         except Exception as error:
             # A RoamcheckError means invalid input. Any other exception is a fault of the checker.
             code = ExitCode.USAGE if isinstance(error, RoamcheckError) else ExitCode.UNDECIDED
             return row | error_columns(describe_job_error(error), code)
+
+    def blank_row(self, job: Job) -> Row:
+        """Return the row without a result. "tabled" is the default exhaustive engine."""
+        engine = "tabled" if job.seed is None else self.limits.strategy
+        return DEFAULTS | {"engine": engine, "version": __version__} | self.identify(job)
+
+    def death_row(self, job: Job, how: str) -> Row:
+        """Return the error row of a job whose process died, as in `how` = "exited with code 1"."""
+        row = self.blank_row(job)
+        parts = [row.get("label") or row.get("network") or row.get("scenario") or row["place"]]
+        parts += [f"{column}={row[column]}" for column in NAMING_COLUMNS if row.get(column)]
+        if job.seed is not None:
+            parts.append(f"seed={job.seed}")
+        message = f"the process that checked {' '.join(parts)} {how}; check it alone to see why"
+        return row | error_columns(message, ExitCode.UNDECIDED)
 
     def run(self, job: Job) -> Result:
         system = self.load(job)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from functools import partial
 from typing import TYPE_CHECKING
+from uuid import uuid4
 
 import pyarrow as pa
 
@@ -16,7 +17,8 @@ from roamcheck.checker.spark.daemon import warm_up_worker
 from roamcheck.checker.spark.failures import SparkJobError, package_versions, require_same_versions
 
 from .frames import spark_schema
-from .jobs import Job, JobFunction, JobList, batched, make_chunks, run_job
+from .isolation import kept_process
+from .jobs import Job, JobFunction, JobList, batched, make_chunks
 from .local_store import LocalStore
 from .parquet import to_table
 from .sharing import FolderMark
@@ -77,7 +79,7 @@ def run_wave(
     run at once. A `FolderMark` makes a task fail if its executor does not see the driver's folder.
     """
     slots = store.slots
-    compute = partial(result_frame, session, execute, store.schema)
+    compute = partial(result_frame, session, execute, uuid4().hex, store.schema)
 
     def write(mark: FolderMark | None) -> None:
         chunks = make_chunks(jobs, slots)
@@ -148,6 +150,7 @@ def job_frame(session: SparkSession, chunks: Chunks) -> DataFrame:
 def result_frame(
     session: SparkSession,
     execute: JobFunction,
+    run_id: str,
     schema: pa.Schema,
     chunks: Chunks,
     mark: FolderMark | None = None,
@@ -155,7 +158,8 @@ def result_frame(
     """Return the lazy DataFrame of the jobs' rows. A task fails unless it can see `mark`.
 
     Each of `chunks` is the jobs of one task, and `execute` computes a job's row. `mark` identifies
-    a file in the driver's output folder; None skips that test.
+    a file in the driver's output folder; None skips that test. Tasks with the same `run_id` may
+    share the process that runs their jobs.
     """
     versions = dict(package_versions())
 
@@ -164,8 +168,9 @@ def result_frame(
         if mark is not None and not mark.is_visible():
             raise OSError(NOT_SHARED)
         warm_up_worker()
+        process = kept_process(run_id, execute)
         for batch in batches:
             jobs = map(pickle.loads, batch.column("job").to_pylist())
-            yield from to_table([run_job(execute, job) for job in jobs], schema).to_batches()
+            yield from to_table([process.run(job) for job in jobs], schema).to_batches()
 
     return job_frame(session, chunks).mapInArrow(run_chunk, spark_schema(schema))

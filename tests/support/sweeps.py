@@ -19,6 +19,40 @@ AXES = Axes(
     radios=(Radio("reliable", 0), Radio("silent", 1)),
 )
 SCENARIOS = ("figure-1b", "child-above-parent", "client-there-and-back", "loss-detected")
+# Size 0 dies while the model is built, which the driver does too. The others die in a handler.
+DEADLY = """
+import ctypes, os, resource, signal
+from roamcheck import Network, Node, Tell
+
+class Sink(Node):
+    def __init__(self, size):
+        self.size = size
+
+    def receive(self, sender, message):
+        if self.size == 2:
+            signal.raise_signal(signal.SIGKILL)
+        if self.size == 3:
+            os._exit(137)
+        if self.size == 5:
+            ctypes.string_at(0)
+
+def model(size=0):
+    if size == 0:
+        os._exit(137)
+    if size == 5:
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    return Network({"sink": Sink(size)}, [], [Tell("sink", "go")], always=[lambda sink: True])
+"""
+DEATH = "the process that checked size={} {}; check it alone to see why"
+DEADLY_OUTCOMES = [
+    DEATH.format(0, "exited with code 137"),
+    "holds",
+    DEATH.format(2, "was killed by SIGKILL, probably for lack of memory"),
+    DEATH.format(3, "exited with code 137"),
+    "holds",
+    DEATH.format(5, "was killed by SIGSEGV"),
+    "holds",
+]
 
 
 def small_plan(scenarios: tuple[str, ...] = SCENARIOS, limits: JobLimits = LIMITS) -> Plan:
@@ -32,6 +66,11 @@ def sweep_into(path: Path, plan: Plan, session: Any = None, resume: bool = False
     store = LocalStore(path, session)
     run_sweep(plan, store, resume)
     return store
+
+
+def outcomes(rows: Any) -> list[str]:
+    """Return the error or else the outcome of each row, in job order."""
+    return [row["error"] or row["outcome"] for row in sorted(rows, key=lambda row: row["number"])]
 
 
 def stable(rows: Any) -> list[dict[str, Any]]:

@@ -17,7 +17,7 @@ from roamcheck.checker.storage import sources
 from roamcheck.checker.sweeps.pipeline import SESSION_DEFAULTS
 from support.commands import roamcheck as command
 from support.spark_cluster import CLUSTER_MARKS, EXECUTOR_PROPERTIES, SLOTS
-from support.sweeps import stable_rows
+from support.sweeps import DEADLY, DEADLY_OUTCOMES, stable_rows
 
 pytestmark = CLUSTER_MARKS
 
@@ -49,7 +49,7 @@ from pathlib import Path
 from field.model import counter
 
 def sleeper(n=0):
-    if os.getpid() != {driver}:
+    if {driver} not in (os.getpid(), os.getppid()):
         started, deadline = Path({folder!r}), time.monotonic() + 120
         with (started / str(n)).open("a") as file:
             file.write("x")
@@ -115,6 +115,11 @@ class AnyDeployment:
         assert (len(replayed.steps), replayed.warnings) == (3, ())
         assert session_state(spark) == before
         assert len(spark.range(0, 3, 1, 1).collect()) == 3
+
+    def test_each_deadly_job_becomes_one_row(self, spark):
+        Path("deadly.py").write_text(DEADLY)
+        frame = roamcheck.sweep("deadly.py", params={"size": range(7)}, spark=spark)
+        assert outcomes(frame) == DEADLY_OUTCOMES
 
     def test_local_function_is_swept_without_changing_the_session(self, spark):
         @dataclass(frozen=True)

@@ -17,7 +17,15 @@ from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.sharing import FolderMark
 from roamcheck.checker.sweeps.storage import LocalStore
 from support.commands import roamcheck
-from support.sweeps import small_plan, stable, stable_rows, sweep_into
+from support.sweeps import (
+    DEADLY,
+    DEADLY_OUTCOMES,
+    outcomes,
+    small_plan,
+    stable,
+    stable_rows,
+    sweep_into,
+)
 
 SCENARIO = ("child-above-parent",)
 pytestmark = pytest.mark.xdist_group("spark")  # the tests share one slow-starting session
@@ -72,12 +80,22 @@ def test_failed_task_and_killed_python_worker_are_retried(session, baseline, tmp
             marker.touch()
             if job.number == 2:
                 raise OSError("once")
+            os.kill(os.getppid(), 9)  # Spark's worker
             os.kill(os.getpid(), 9)
         return plan.execute(job)
 
     sweep_into(tmp_path, replace(plan, execute=execute), session)
     assert stable_rows(tmp_path) == stable_rows(baseline)
     assert len([*tmp_path.glob("failed-*")]) == 2
+
+
+@pytest.mark.integration
+def test_each_deadly_job_becomes_one_row_also_after_resuming(session, tmp_path) -> None:
+    (tmp_path / "deadly.py").write_text(DEADLY)
+    options = {"params": {"size": range(7)}, "out": tmp_path / "out", "spark": session}
+    for resume in (False, True):
+        frame = sweep(tmp_path / "deadly.py", resume=resume, **options)
+        assert outcomes(frame.collect()) == DEADLY_OUTCOMES
 
 
 @pytest.mark.integration

@@ -68,10 +68,12 @@ def test_folder_with_a_foreign_table_is_refused(tmp_path):
 
 def test_resume_retries_errors_and_keeps_one_row_for_each_job(tmp_path):
     store = LocalStore(tmp_path, schema=pa.schema([*BOOKKEEPING, ("text", pa.string())]))
-    jobs, calls = [Job("a", 0, None), Job("b", 1, None)], []
+    jobs = [Job("a", 0, None), Job("b", 1, None)]
+    calls = tmp_path / "calls"
 
     def execute(job):
-        calls.append(job.key)
+        with calls.open("a") as file:  # jobs run in another process
+            file.write(job.key)
         if job.key == "b" and job.attempt < 3:
             raise ValueError("not yet")
         return {"text": "caf\udce9"}
@@ -82,7 +84,7 @@ def test_resume_retries_errors_and_keeps_one_row_for_each_job(tmp_path):
     assert [row["error"] for row in store.rows()] == [None, "roamcheck failed: ValueError: not yet"]
     for _ in range(3):
         run_jobs(store, jobs, execute)
-    assert calls == ["a", "b", "b", "b"]
+    assert calls.read_text() == "abbb"
     assert [row["text"] for row in stable_rows(store)["jobs"]] == ["caf\\udce9"] * 2
 
 

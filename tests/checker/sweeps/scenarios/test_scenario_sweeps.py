@@ -316,22 +316,25 @@ def test_folder_of_a_different_sweep_is_rejected(folder: LocalStore) -> None:
 
 
 @pytest.mark.parametrize(
-    "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device"), MemoryError()]
+    "error", [KeyboardInterrupt(), OSError(errno.ENOSPC, "No space left on device")]
 )
 @pytest.mark.integration
 def test_resumed_sweep_skips_finished_jobs(error, folder, tmp_path) -> None:
-    plan, executed = small_plan(), []
+    plan = small_plan()
+    log = tmp_path / "executed"  # jobs run in another process
 
     def execute(job):
-        executed.append(job.key)
-        if len(executed) == 8:
+        with log.open("a") as file:
+            print(job.key, file=file)
+        if len(log.read_text().split()) == 8:
             raise error
         return plan.execute(job)
 
     with pytest.raises(type(error)):
         sweep_into(tmp_path, replace(plan, execute=execute))
-    assert [row["job"] for row in stable_rows(tmp_path)["jobs"]] == executed[:7]
+    assert [row["job"] for row in stable_rows(tmp_path)["jobs"]] == log.read_text().split()[:7]
     sweep_into(tmp_path, replace(plan, execute=execute), resume=True)
+    executed = log.read_text().split()
     assert not {*executed[:7]} & {*executed[7:]}
     assert stable_rows(tmp_path) == stable_rows(folder)
 

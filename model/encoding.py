@@ -18,6 +18,7 @@ from hashlib import blake2b
 from typing import Any, get_args, get_origin, get_type_hints
 
 from roamcheck.model.pubsub.overlay import Overlay
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.quoting import printable, show
 from roamcheck.nodes.values.identity import SERIALIZATION_TAGS
 from roamcheck.spec.filters import NAME, NAME_RULE
@@ -99,7 +100,7 @@ def field_to_data(value: Any, name: str) -> JSON:
     return to_data(item)
 
 
-@cache
+@class_cache
 def _optional_fields(cls: type) -> frozenset[str]:
     """Return the fields that are omitted while empty, so that adding one keeps older digests."""
     return (
@@ -114,7 +115,7 @@ def is_omitted(value: Any, name: str) -> bool:
     return not getattr(value, name) and name in _optional_fields(type(value))  # type: ignore[arg-type]  # types can be hashed
 
 
-@cache
+@class_cache
 def _field_names(cls: Any) -> tuple[str, ...] | None:
     """Return the compared fields of a dataclass or NamedTuple, or None for other types."""
     if is_dataclass(cls):

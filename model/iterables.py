@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping
-from functools import lru_cache
+import sys
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
-from typing import Any, cast
+from typing import Any
 
+from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
 
 from .compiler.text import stable_repr
 
 MAX_ITEMS = 100_000
+MAX_DRAINED = 1024
+# By address, the latest last: an iterator and its items.
+_drained: dict[int, tuple[Iterator[object], tuple[object, ...]]] = {}
 
 
 def materialize(value: Any, where: str, depth: int = 1) -> Any:
@@ -32,7 +36,7 @@ def materialize(value: Any, where: str, depth: int = 1) -> Any:
             if depth == 1
             else sorted(value, key=lambda v: getattr(v, "__name__", stable_repr(v)))
         )
-    items = value if isinstance(value, list | tuple) else drain(cast(Hashable, iter(value)))
+    items = value if isinstance(value, list | tuple) else drain(iter(value))
     if items is not value and len(items) > MAX_ITEMS:
         raise ModelError(f"{where} yields more than {MAX_ITEMS:,} items; pass a finite iterable")
     copies = [materialize(item, where, depth - 1) for item in items]
@@ -42,7 +46,22 @@ def materialize(value: Any, where: str, depth: int = 1) -> Any:
     return copies
 
 
-@lru_cache(1024)
 def drain(iterator: Iterator[object]) -> tuple[object, ...]:
     """Return the iterator's items, even if another keyword or network has just consumed them."""
-    return tuple(islice(iterator, MAX_ITEMS + 1))
+    entry = _drained.pop(id(iterator), None) or (iterator, (*islice(iterator, MAX_ITEMS + 1),))
+    _drained[id(iterator)] = entry
+    for oldest in [*_drained][:-MAX_DRAINED]:
+        _drained.pop(oldest, None)
+    return entry[1]
+
+
+def forget_unused_iterators() -> None:
+    """Drop the items of iterators that nobody can pass again, as they keep their model alive."""
+    # The count of an object that only a tuple holds depends on the version of Python.
+    probe = (object(),)
+    for address, entry in [*_drained.items()]:
+        if sys.getrefcount(entry[0]) == sys.getrefcount(probe[0]):
+            _drained.pop(address, None)
+
+
+on_forget(forget_unused_iterators)

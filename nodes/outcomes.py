@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, fields, is_dataclass
-from functools import lru_cache, partial
+from functools import partial
 from inspect import signature
 from itertools import islice
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Final, TypeAlias
 
+from .class_caches import class_cache
 from .errors import ModelError
 from .recording import traced
 from .sends import Close, Note, Open, Raised, ResetTimer
@@ -66,7 +67,7 @@ class HandlerCall:
         return f"{self.name}.{self.event}({', '.join(map(repr, self.arguments))})"
 
 
-@lru_cache(1024)
+@class_cache
 def takes_connection(function: Callable[..., object], positional: int) -> bool:
     """Return whether `connection` is a parameter that this many arguments leave unfilled."""
     parameters = signature(function).parameters

@@ -13,7 +13,7 @@ from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, partial
 from io import BytesIO, StringIO
 from random import Random
 from reprlib import Repr
@@ -28,6 +28,7 @@ from types import (
 )
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.values.class_layout import SUBSTITUTES
 from roamcheck.nodes.values.traversal import CACHED_HASH
 
@@ -114,7 +115,7 @@ class Shape(NamedTuple):
     is_value: bool  # a standard class such as `date`, whose `==` is the best test
 
 
-@lru_cache(1024)
+@class_cache
 def shape_of(kind: Any) -> Shape:
     bases = kind.__mro__
     members = [item for base in bases if is_pure_class(base) for item in vars(base).items()]

@@ -30,6 +30,7 @@ from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
+from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
@@ -100,6 +101,7 @@ def load(
                 f"{rejected[0]} cannot be applied to a loaded model; pass it to load()"
             )
         return target
+    forget_classes()
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     if is_python(target):
         # Every remaining option is for scenarios. An assumption is reported by its own name.

@@ -369,7 +369,7 @@ def compile_model(
     before_start = next(compiler.states_before_start())
     return Model(
         name,
-        Layout(compiler.slot_specs()),
+        Layout(compiler.slot_specs),
         (tuple(before_start[slot] for slot in compiler.names),),
         (Step("start", (), StepKind.PROTOCOL, start),),
         tuple(replace(prop, predicates=()) for prop in properties),

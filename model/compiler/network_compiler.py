@@ -317,7 +317,7 @@ class NetworkCompiler(NetworkLayout):
         """Return the transition system, without properties."""
         initial_states = distinct(self.initial_states())
         steps = tuple(self.steps())
-        layout = Layout(self.slot_specs())
+        layout = Layout(self.slot_specs)
         hints = ReductionHints(
             dynamic_footprints=self.factory.dynamic_footprints,
             commute=self.commute,
@@ -401,7 +401,7 @@ class NetworkCompiler(NetworkLayout):
             spec.append(outcome.values[name], tuple(outcome.appended[name]))
             if name in outcome.appended
             else outcome.values[name]
-            for name, spec in zip(self.names, self.slot_specs(), strict=True)
+            for name, spec in zip(self.names, self.slot_specs, strict=True)
         )
 
     def handler_warnings(self) -> Iterator[str]:

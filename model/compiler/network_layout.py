@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cache, cached_property, partial
+from functools import cached_property, partial
 from inspect import signature
 from itertools import combinations, permutations
 from types import MappingProxyType
@@ -497,9 +497,9 @@ class NetworkLayout(NodeLayout):
             append = fault.append_function(name, append)
         return append
 
-    @cache  # noqa: B019  # the layout lives as long as its model
+    @cached_property
     def slot_specs(self) -> tuple[SlotSpec, ...]:
-        """Return each slot's label, append function and text for being empty, in state order."""
+        """Each slot's label, append function and text for being empty, in state order."""
         append: Callable[..., Value] = extend if self.policy.is_fifo else append_unordered
         if self.channels_are_sets:
             append = partial(append_distinct, append_unordered)

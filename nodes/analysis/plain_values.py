@@ -11,9 +11,10 @@ import operator
 from collections import OrderedDict, defaultdict, deque, namedtuple
 from collections.abc import Callable
 from enum import Enum, EnumType
-from functools import lru_cache
 from types import FrameType, MemberDescriptorType
 from typing import Any
+
+from roamcheck.nodes.class_caches import class_cache
 
 SCALARS = {type(None), bool, int, float, str, bytes}
 CONTAINERS = (tuple, list, dict, set, frozenset)
@@ -42,7 +43,7 @@ class NotPlain(Exception):
     """The expression may run the user's code."""
 
 
-@lru_cache(1024)
+@class_cache
 def has_builtin_methods(kind: type) -> bool:
     """Return whether a class compares, hashes and indexes only as a built-in type does."""
     return all(base in BUILT_IN or SPECIAL_METHODS.isdisjoint(vars(base)) for base in kind.__mro__)

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple, NoReturn, TypeVar
 from roamcheck.nodes.analysis.origins import Origin, module_name, module_origin, top_level
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError, RebuildModel
-from roamcheck.nodes.values.identity import SERIAL, is_standard, referents
+from roamcheck.nodes.values.identity import SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
 
 from .external import uses_files
@@ -78,7 +78,7 @@ class FunctionGuards(Guards):
         """
         serials = SERIAL.findall(encoding)
         if not self.serials.issuperset(serials):
-            for value in map(referents.__getitem__, serials):
+            for value in map(referent, serials):
                 # The encoding itself covers the attributes of the other objects.
                 if isinstance(value, type) or is_standard(type(value)):
                     self.shared.add("input", value)

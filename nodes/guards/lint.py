@@ -25,6 +25,7 @@ from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.analysis.syntax_trees import parse_functions
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import (
@@ -160,7 +161,7 @@ def wrong_signatures(kind: type, events: Iterable[str]) -> Iterator[Finding]:
             yield Finding(f"{kind.__name__}.{event}: wrong signature; expected {header}")
 
 
-@lru_cache(256)
+@class_cache
 def has_actions(kind: type) -> bool:
     """Return whether a frozen node's `actions` and `act` are handlers."""
     return all(fits_method(kind, name, name) for name in ACTION_PARAMETERS)

@@ -14,11 +14,12 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, partial
 from operator import is_
 from types import CellType, GeneratorType, MappingProxyType, MemberDescriptorType, ModuleType
 from typing import Any, TypeAlias
 
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.values.class_layout import is_native
 from roamcheck.nodes.values.interpreter import (
     is_sealed_iterator,
@@ -234,7 +235,7 @@ def as_dict(flat: tuple[Any, ...]) -> dict[Any, Any]:
     return dict(zip(flat, flat[len(flat) // 2 :], strict=False))
 
 
-@lru_cache(maxsize=256)
+@class_cache
 def native_base(kind: type) -> type:
     """Return the nearest base class that is written in C."""
     return next(base for base in kind.__mro__ if is_native(base))

@@ -6,11 +6,12 @@ import builtins
 import types
 from dataclasses import dataclass
 from enum import Enum
-from functools import _lru_cache_wrapper, lru_cache
+from functools import _lru_cache_wrapper
 from logging import Logger
 from struct import calcsize
 from typing import Any, NewType, TypeVar
 
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
 
 from .adapters import ADAPTERS, PLAIN, Adapter, pickle_adapter
@@ -51,7 +52,7 @@ class ClassLayout:
     is_node: bool = False
 
 
-@lru_cache(maxsize=4096)
+@class_cache
 def class_layout(kind: Any) -> ClassLayout:
     """Return the layout of a class, which depends mostly on its nearest base written in C."""
     base = kind = SUBSTITUTES.get(kind, kind)

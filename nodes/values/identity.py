@@ -13,13 +13,15 @@ from __future__ import annotations
 
 import gc
 import re
+import sys
+import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from datetime import datetime, time
 from enum import Enum, Flag
-from functools import cache, cached_property, partial
+from functools import cached_property, partial
 from itertools import count
 from operator import attrgetter, is_
 from threading import get_ident
@@ -36,6 +38,7 @@ from typing import Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import is_standard as is_standard
 from roamcheck.nodes.analysis.origins import is_user_code
+from roamcheck.nodes.class_caches import class_cache, on_forget
 from roamcheck.nodes.errors import ModelError
 
 T = TypeVar("T")
@@ -55,6 +58,8 @@ PICKLING_HOOKS = ("__reduce__", "__reduce_ex__", "__getstate__")
 PLAIN = frozenset({NoneType, bool, int, str})  # their repr() is exact
 
 referents: dict[str, Any] = {}  # by serial; keeps the objects alive, so no address is reused
+_released: dict[str, weakref.ref[Any]] = {}  # the referents of earlier models, while they live
+_derived: list[type] = []  # the keys of `encoders` that were filled on demand
 _references: dict[int, str] = {}  # by address
 _dict_records: set[type] = set()  # dataclasses whose identity is that of their __dict__
 _constant_nodes: dict[int, str] = {}  # by address: the serial; see `mark_constant_node`
@@ -78,7 +83,7 @@ def identity(value: Any) -> str:
     if known is not None:
         return known[0]
     try:
-        text = (encoders.get(kind) or encoders.setdefault(kind, _encoder(kind)))(value)
+        text = (encoders.get(kind) or _add_encoder(kind))(value)
     except RecursionError:
         raise NestingError("a value in the state is nested too deeply; use a flat tuple") from None
     # Only the encoding of an immutable value stays valid, so only that is cached.
@@ -140,6 +145,45 @@ def clear_cache() -> None:
     _recent_bytes = 0
 
 
+def referent(serial: str) -> Any:
+    """Return the object that has this serial, or None if it no longer exists."""
+    with suppress(KeyError):
+        return referents[serial]
+    reference = _released.get(serial)
+    return None if reference is None else reference()
+
+
+def _release() -> None:
+    """Stop keeping objects alive. One that lives on keeps its serial, and so its encoding."""
+    clear_cache()
+    _dict_records.clear()
+    with suppress(IndexError):
+        while True:
+            encoders.pop(_derived.pop(), None)
+    # The count of an object that only a dictionary holds depends on the version of Python.
+    probe = {"": object()}
+    unused = sys.getrefcount(probe[""])
+    for serial in [*referents]:
+        with suppress(KeyError):  # another thread has released it
+            forget = partial(_forget, serial, id(referents[serial]))
+            if type(referents[serial]).__weakrefoffset__:
+                _released[serial] = weakref.ref(referents[serial], forget)
+                del referents[serial]
+            elif sys.getrefcount(referents[serial]) == unused:  # such as `object()` or a NaN
+                forget()
+                del referents[serial]
+
+
+def _forget(serial: str, address: int, _: object = None) -> None:
+    """Drop what is known about an object that is about to be freed, as its address gets reused."""
+    _released.pop(serial, None)
+    _references.pop(address, None)
+    _constant_nodes.pop(address, None)
+
+
+on_forget(_release)
+
+
 def is_same(first: Any, second: Any) -> bool:
     return first is second or identity(first) == identity(second)
 
@@ -176,9 +220,16 @@ def index_of(values: Iterable[Any], value: Any) -> int:
     return [*map(identity, values)].index(identity(value))
 
 
-def memoize(function: Callable[[Any], T], limit: int = 100_000) -> Callable[[Any], T]:
-    """Cache up to `limit` results of a function by the identity of its argument."""
+def memoize(
+    function: Callable[[Any], T], limit: int = 100_000, is_global: bool = False
+) -> Callable[[Any], T]:
+    """Cache up to `limit` results of a function by the identity of its argument.
+
+    A global cache outlives the models, so `forget_classes` empties it.
+    """
     results: dict[str, T] = {}
+    if is_global:
+        on_forget(results.clear)
 
     def cached(value: Any) -> T:
         key = identity(value)
@@ -223,7 +274,7 @@ def attributes(value: Any) -> dict[str, Any]:
     return stored
 
 
-@cache
+@class_cache
 def _layout(kind: type) -> tuple[list[str], list[str]]:
     """Return a class's `__slots__` members, and the attributes that are not part of its state."""
     members = [item for base in kind.__mro__ for item in vars(base).items()]
@@ -328,6 +379,12 @@ encoders: dict[type, Encoder] = {  # by exact type; filled on demand
     BuiltinFunctionType: lambda value: "builtin" + _sequence((value.__name__, value.__self__)),
     partial: lambda value: _reference(value) + _sequence((value.func, value.args, value.keywords)),
 }
+
+
+def _add_encoder(kind: type) -> Encoder:
+    encoder = encoders[kind] = _encoder(kind)
+    _derived.append(kind)
+    return encoder
 
 
 def _encoder(kind: Any) -> Encoder:
@@ -453,7 +510,7 @@ def _reduced(value: Any) -> str:
     return _sequence((*arguments_and_state, *list_and_dict_items))
 
 
-@cache
+@class_cache
 def _instance_encoder(kind: Any) -> Encoder:
     """Return an encoder of the class, built-in content and attributes of an instance."""
     tag = _reference(kind)

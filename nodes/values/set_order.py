@@ -14,6 +14,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.set_usage import Usage
+from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
 
 from .identity import (
@@ -202,7 +203,7 @@ def node_view(node: Any) -> Any:
 
 
 cached_view: Callable[[Any], Any] = memoize(
-    partial(convert_sets, target=CHOICE_SETS, is_node=True), MAX_CACHED_VIEWS
+    partial(convert_sets, target=CHOICE_SETS, is_node=True), MAX_CACHED_VIEWS, is_global=True
 )
 
 
@@ -211,14 +212,15 @@ def property_view(name: str, node: Any) -> Any:
     encoding = node_identity(node)
     if SET not in encoding:
         return node
-    if (name, encoding) not in property_views:
+    if (view := property_views.get((name, encoding))) is None:
         if len(property_views) >= MAX_CACHED_VIEWS:
             property_views.clear()
-        property_views[name, encoding] = convert_sets(node, CHOICE_SETS, is_node=True)
-    return property_views[name, encoding]
+        view = property_views[name, encoding] = convert_sets(node, CHOICE_SETS, is_node=True)
+    return view
 
 
 property_views: dict[tuple[str, str], Any] = {}
+on_forget(property_views.clear)
 
 
 def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection
 from enum import Enum
-from functools import cache
 from operator import is_
 from typing import Any
 
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import SCALARS, attributes, is_standard, memoize
@@ -92,7 +92,7 @@ class Swap:
         return copy
 
 
-@cache
+@class_cache
 def record_base(kind: Any) -> type | None:
     """Return the built-in base of a class of immutable records, or None for any other class."""
     # A record is hashable and compared by value. An enum's members must not be copied.

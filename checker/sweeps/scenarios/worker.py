@@ -15,6 +15,7 @@ from roamcheck.checker.sweeps.rows import JobChecker
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.system import System
 from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
@@ -71,6 +72,7 @@ class ScenarioChecker(JobChecker):
     def load(self, job: Job) -> System:
         if job.payload.config is None:
             raise UsageError(job.payload.error)
+        forget_classes()
         # Use algorithms that record which pseudocode lines run, and forget the previous job's.
         lines = worker_caches().lines
         lines.clear()

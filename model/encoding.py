@@ -112,7 +112,7 @@ def _optional_fields(cls: type) -> frozenset[str]:
 
 def is_omitted(value: Any, name: str) -> bool:
     """Return whether the field is optional and empty."""
-    return not getattr(value, name) and name in _optional_fields(type(value))  # type: ignore[arg-type]  # types can be hashed
+    return not getattr(value, name) and name in _optional_fields(type(value))
 
 
 @class_cache

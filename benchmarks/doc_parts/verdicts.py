@@ -110,22 +110,22 @@ def sweep_table(readings: str) -> str:
         if row["readings"] == readings and row["asked"]
     }
 
-    def by_radio(protocol: str, prop: str) -> list[Record]:
-        return [row for radio in sweep["radios"] if (row := counts.get((protocol, prop, radio)))]
+    def format_count(row: Record | None) -> str:
+        if row is None:
+            return "–"
+        parts = [f"{row[key]} {key}" for key in ("violated", "undecided") if row[key]]
+        return ", ".join(parts) or "holds"
 
-    def format_count(row: Record) -> str:
-        return str(row["violated"]) + (f" ({row['undecided']}?)" if row["undecided"] else "")
-
-    totals = [
-        " · ".join(str(row["asked"]) for row in by_radio(protocol, "well-formed"))
-        for protocol in PROTOCOLS
-    ]
-    rows = [[f"*{cell}*" for cell in ("scenarios", *totals)]]
-    for prop in PROPERTIES:
-        cells = [" · ".join(map(format_count, by_radio(protocol, prop))) for protocol in PROTOCOLS]
-        if any(cells):
-            rows.append([property_label(prop), *(cell or "–" for cell in cells)])
-    return table(["property", *code(PROTOCOLS)], rows)
+    tables = []
+    for radio in sweep["radios"]:
+        totals = [counts[protocol, "well-formed", radio]["asked"] for protocol in PROTOCOLS]
+        rows = [[f"*{cell}*" for cell in ("scenarios", *totals)]]
+        for prop in PROPERTIES:
+            cells = [counts.get((protocol, prop, radio)) for protocol in PROTOCOLS]
+            if any(cells):
+                rows.append([property_label(prop), *map(format_count, cells)])
+        tables.append(table([f"`--radio {radio}`", *code(PROTOCOLS)], rows))
+    return "\n\n".join(tables)
 
 
 def sweep_command() -> str:

@@ -96,7 +96,7 @@ class Client:
         self._session.send(Pub(event))
 
     async def flush(self) -> None:
-        """Wait until a broker has accepted every published event."""
+        """Wait until a broker has every published event in memory; it may not be delivered yet."""
         async with self._deadline("published events are unconfirmed"):
             await self._until(lambda: not self._session.has_unconfirmed_events())
 
@@ -233,7 +233,10 @@ class Client:
         address = self._peers.address(self.broker)
         while not self._error:
             link = self._attempt = AcknowledgedLink(self._session, self.broker)
-            await link.dial(address, self._secret, hello=self.name, session=self._id)
+            filters = len(self._session.state.wants)
+            await link.dial(
+                address, self._secret, hello=self.name, session=self._id, filters=filters
+            )
             self._dial_failure = link.dial_failure
             await link.closed.wait()
             self._error = link.error

@@ -60,6 +60,8 @@ class AcknowledgedLink:
         self.unsent = deque[Any]()
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
         self.requeued = Backlog()  # events that the client has handed back unread
+        self.is_forgotten = False  # the client returns to a broker that has lost its filters
+        self.filters_to_restore = 0  # its later subscriptions are new, and get no earlier events
         self.next_slice: asyncio.Handle | None = None  # the scheduled `handle_messages`
         self.last_ack = 1  # an acknowledgement names the next frame that is expected
         self.missed_heartbeats = 0

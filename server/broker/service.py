@@ -11,7 +11,7 @@ from roamcheck.nodes.quoting import show
 from roamcheck.server import auth
 from roamcheck.server.peers_file import format_address
 from roamcheck.server.wire import MAX_LINE_BYTES, Connection
-from roamcheck.spec.messages import BmigOnce, Pub, PubFor, Sub, SubscriberId, Turn
+from roamcheck.spec.messages import BmigOnce, Mig, Pub, PubFor, Sub, SubscriberId, Turn
 from roamcheck.spec.repaired.mftr_alg1_turns import greeted
 
 from . import codec
@@ -19,6 +19,7 @@ from .content import MAX_FILTERS, validated_attributes
 from .link import REDIAL_SECONDS, AcknowledgedLink
 from .peers import Peers
 from .probes import Probes
+from .recovery import Recovery
 from .router import BrokerRouter
 
 MAX_CLIENT_LINE_BYTES = 1 << 22
@@ -38,6 +39,7 @@ class BrokerService:
         self.warn = warn
         self.router = BrokerRouter(name, self.send, warn)
         self.probes = Probes(self.router)
+        self.recovery = Recovery(self.probes, len(peers.addresses), warn)
         self.links: dict[str, AcknowledgedLink] = {}
         # For each link with unacknowledged input, the links on which that input caused output.
         self.downstream: dict[AcknowledgedLink, set[AcknowledgedLink]] = {}
@@ -48,11 +50,13 @@ class BrokerService:
     async def serve(self, listener: socket.socket) -> None:
         """Serve until cancelled."""
         server = await asyncio.get_running_loop().create_server(self.accept, sock=listener)
+        recovering = asyncio.create_task(self.recovery.run())
         try:
             if self.name in self.peers.parents:
                 await self.stay_connected(self.peers.parents[self.name])
             await asyncio.Event().wait()
         finally:
+            recovering.cancel()
             server.close()
             self.is_stopped = True
             for link in list(self.links.values()):
@@ -83,6 +87,9 @@ class BrokerService:
             await asyncio.sleep(REDIAL_SECONDS)
 
     def send(self, to: str, message: Any) -> None:
+        if to == self.name:  # the echo of this broker's own probe
+            self.recovery.on_echo(message)
+            return
         link = self.links[to]
         link.send(message)
         self.receivers.add(link)
@@ -104,6 +111,8 @@ class BrokerService:
         self.links[peer] = link
         # Any peer that the peers file does not list is a client.
         if peer not in self.peers.addresses:
+            # Older clients do not say how many filters they bring.
+            link.filters_to_restore = codec.integer(hello.get("filters", MAX_FILTERS))
             link.allowed = codec.FROM_CLIENT
             version = self.router.state.number(SubscriberId(peer))
             link.greet(hello=self.name, version=version, brokers=len(self.peers.addresses))
@@ -139,11 +148,14 @@ class BrokerService:
             self.validate_client_message(link, message)
         else:
             self.validate_broker_message(link, message)
-        if isinstance(message, (Pub, PubFor)):
+        if isinstance(message, Pub) and not self.recovery.is_over:
+            self.recovery.publish(link.peer, message.event)
+        elif isinstance(message, (Pub, PubFor)):
             self.router.receive(link.peer, message)
         elif isinstance(message, codec.Requeue):
             link.requeued.append(message.event)
         elif isinstance(message, codec.Probe):
+            self.recovery.on_probe(message)
             self.probes.on_probe(link.peer, message)
         elif isinstance(message, codec.Echo):
             self.probes.on_echo(link.peer, message)
@@ -188,7 +200,14 @@ class BrokerService:
         # A returning client adds its new filters before it removes the obsolete ones.
         if isinstance(message, Sub) and len(state.filters(message.subscriber)) > 2 * MAX_FILTERS:
             raise ValueError(f"a client may have {MAX_FILTERS:,} filters")
+        # A client that names its previous broker, but is unknown here, has been forgotten.
+        if isinstance(message, Mig) and not state.number(message.subscriber):
+            link.is_forgotten = message.previous in self.peers.addresses
         self.router.receive(link.peer, message)
+        self.recovery.after_control(message)
+        if isinstance(message, Sub) and link.is_forgotten and link.filters_to_restore:
+            link.filters_to_restore -= 1
+            self.recovery.announce(message.subscriber)
 
     def on_control(self, link: AcknowledgedLink, message: Any) -> None:
         """Handle a broker's message, and disconnect the clients that have attached elsewhere.
@@ -197,6 +216,7 @@ class BrokerService:
         """
         before = self.router.state
         self.router.receive(link.peer, message)
+        self.recovery.after_control(message)
         if not isinstance(message, Turn):
             return
         for client, _ in message.turned:

@@ -1,0 +1,156 @@
+"""Events for the subscribers that a restarted broker has forgotten.
+
+An event is matched once, at its publisher's broker, which after a restart knows no filters. It
+cannot tell a restart from a first start, so refusing events until it knows them all would let one
+absent broker stop every publisher. Instead it routes each event to the subscribers that it knows,
+keeps it, and matches it again for those that it relearns.
+
+Filters come back in two ways:
+
+* From another broker, as `BsubClaim`. This is over once a *survey*, a probe of this broker's own,
+  is echoed by every broker. Links are FIFO, so each echo follows the filters of its sender.
+* From the subscriber, as `Sub`, which other brokers cannot tell from a new subscription. So its
+  broker follows each with an *announcement*, a probe whose token begins with `RESTORED`.
+
+Both are ordinary probes, so brokers without this module pass them on.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from roamcheck.spec import filters
+from roamcheck.spec.messages import (
+    BmigOnce,
+    BqueryNumber,
+    BsubClaim,
+    EventId,
+    FilterId,
+    PubFor,
+    SubscriberId,
+)
+from roamcheck.spec.repaired.mftr_alg2_events import matched
+
+from . import backlog, content
+from .codec import Echo, Probe
+from .probes import Probes
+
+RESTORED = "restored-"
+SURVEY_SECONDS = 0.1
+# If every broker has forgotten a subscriber, none knows that it exists, so none can wait for it.
+RETURN_SECONDS = 60.0
+
+
+@dataclass(slots=True)
+class KeptEvent:
+    event: EventId
+    attributes: filters.Attributes
+    targets: tuple[SubscriberId, ...]  # those to which it has been routed
+
+
+class Recovery:
+    """The events that a broker's clients have published since it started."""
+
+    def __init__(self, probes: Probes, broker_count: int, warn: Callable[[str], None]) -> None:
+        self.probes = probes
+        self.router = probes.router
+        self.name = self.router.state.me
+        self.broker_count = broker_count
+        self.warn = warn
+        self.surveyor = SubscriberId(f"survey-{secrets.token_hex(8)}")  # a probe needs a subscriber
+        self.is_surveying = False
+        self.has_reached_all = False
+        self.is_over = False
+        self.kept = deque[KeptEvent]()
+        self.size = 0  # of `kept`, in bytes
+        self.dropped = 0
+        # For each subscriber, the number of events that were published before it was known.
+        self.missed: dict[SubscriberId, int] = {}
+        self.replayed: dict[SubscriberId, set[FilterId]] = {}
+
+    async def run(self) -> None:
+        """Survey until every broker answers, wait for returning clients, and free the events."""
+        while not self.has_reached_all:
+            if not self.is_surveying:
+                self.is_surveying = True
+                self.probes.on_probe(self.name, Probe(self.surveyor, secrets.token_hex(8)))
+            await asyncio.sleep(SURVEY_SECONDS)
+        await asyncio.sleep(RETURN_SECONDS)
+        self.is_over = True
+        self.kept.clear()
+        self.missed.clear()
+        self.replayed.clear()
+
+    def on_echo(self, echo: Echo) -> None:
+        """Handle the result of one of this broker's own probes."""
+        if echo.subscriber == self.surveyor:
+            self.is_surveying = False
+            if len(echo.versions) == self.broker_count:
+                self.has_reached_all = True
+
+    def publish(self, publisher: str, event: EventId) -> None:
+        """Route an event to the known subscribers, and keep it. On overflow, drop the oldest."""
+        targets = tuple(matched(self.router.state, event, content.RULES))
+        self.router.receive(publisher, PubFor(event, targets))
+        self.kept.append(KeptEvent(event, content.validated_attributes(event), targets))
+        self.size += len(event)
+        while len(self.kept) > backlog.MAX_QUEUED_EVENTS or self.size > backlog.MAX_QUEUED_BYTES:
+            self.size -= len(self.kept.popleft().event)
+            self.dropped += 1
+            if self.dropped == 1 and not self.has_reached_all:
+                self.warn("queue overflow: dropping the oldest events for unreached brokers")
+
+    def after_control(self, message: Any) -> None:
+        """React to a message about filters or routes, which the router has just handled."""
+        if self.is_over:
+            return
+        state = self.router.state
+        subscriber = getattr(message, "subscriber", None)
+        if subscriber and state.number(subscriber):
+            self.missed.setdefault(subscriber, self.dropped + len(self.kept))
+        if self.has_reached_all:
+            return
+        if isinstance(message, BsubClaim):
+            self.replay(message.subscriber)
+        # A named client's new process looks like a new subscriber, until a neighbour turns out to
+        # have an older version of its filters.
+        versions: tuple[tuple[SubscriberId, int], ...] = ()
+        if isinstance(message, BmigOnce):
+            versions = (*message.children, *message.others)
+        elif isinstance(message, BqueryNumber | BsubClaim):
+            versions = ((message.subscriber, message.t),)
+        for subscriber, version in versions:
+            if 0 < version < state.number(subscriber):
+                self.announce(subscriber)
+
+    def announce(self, subscriber: SubscriberId) -> None:
+        """Tell every reachable broker that the subscriber had its filters before a restart."""
+        self.replay(subscriber)
+        self.probes.on_probe(self.name, Probe(subscriber, RESTORED + secrets.token_hex(8)))
+
+    def on_probe(self, probe: Probe) -> None:
+        if probe.token.startswith(RESTORED):
+            self.replay(probe.subscriber)
+
+    def replay(self, subscriber: SubscriberId) -> None:
+        """Route the kept events that the subscriber has missed, after a report of dropped ones."""
+        current = set(self.router.state.filters(subscriber))
+        if self.is_over or not current:
+            return
+        # An upper bound: the dropped events can no longer be matched.
+        lost = min(self.dropped, self.missed.get(subscriber, 0))
+        if lost and subscriber not in self.replayed:
+            self.router.receive(self.name, PubFor(content.loss_report(lost), (subscriber,)))
+        replayed = self.replayed.setdefault(subscriber, set())
+        relearned = [content.decode_filter(text) for text in current - replayed]
+        replayed.update(current)
+        for kept in self.kept if relearned else ():
+            is_match = any(filters.matches(one, kept.attributes) for one in relearned)
+            if is_match and subscriber not in kept.targets:
+                kept.targets += (subscriber,)
+                self.router.receive(self.name, PubFor(kept.event, (subscriber,)))

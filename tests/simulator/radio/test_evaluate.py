@@ -23,16 +23,17 @@ def evaluate(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize(
-    ("fault", "code"), [(KeyboardInterrupt, 130), (ValueError, 3), (MemoryError, 3)]
+    ("fault", "code"), [(KeyboardInterrupt, 130), (ValueError, 3), (OSError, 3)]
 )
 def test_resumed_evaluation_repeats_only_the_unfinished_run(
     fault: type[BaseException], code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    seeds = []
+    seeds = tmp_path / "seeds"  # jobs run in another process
 
     def fail_second_call(config, seed):
-        seeds.append(seed)
-        if len(seeds) == 2:
+        with seeds.open("a") as file:
+            file.write(str(seed))
+        if len(seeds.read_text()) == 2:
             raise fault
         return run_record(config, seed)
 
@@ -43,7 +44,7 @@ def test_resumed_evaluation_repeats_only_the_unfinished_run(
     assert evaluate(*options, cwd=tmp_path).returncode == code
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 1
     assert evaluate(*options, "--resume", "--seeds=3", cwd=tmp_path).returncode == 0
-    assert seeds == [0, 1, 1, 2]
+    assert seeds.read_text() == "0112"
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 3
 
 

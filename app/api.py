@@ -29,6 +29,7 @@ from roamcheck.simulator.timing import Timing
 if TYPE_CHECKING:
     from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
     from roamcheck.checker.logs.validation import ValidationResult
+    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
     from .simulation import SimulationResult
@@ -189,16 +190,22 @@ def validate(
     return validate_logs(loader.load_for_logs(Path(logs), target), Path(logs))
 
 
-def replay(trace: str | os.PathLike[str], target: Target | None = None, **unknown: Never) -> Trace:
+def replay(
+    trace: str | os.PathLike[str],
+    target: Target | None = None,
+    *,
+    protocol: ProtocolChoice | None = None,
+    **unknown: Never,
+) -> Trace:
     """Execute a trace file again, and re-evaluate its property.
 
-    The trace of a network needs its `target`; that of a scenario is self-contained. Raises
+    The trace of a network needs its `target`, and that of a variant its `protocol`. Raises
     ReplayMismatch if a step or state differs, or the property is no longer violated.
     """
     reject_keywords("replay", [*unknown])
     if not isinstance(trace, str | os.PathLike):
         raise UsageError(f"replay() takes the path of a trace file, got {type(trace).__name__}")
-    return loader.replay_loaded(*loader.load_recording(os.fspath(trace), target))
+    return loader.replay_loaded(*loader.load_recording(os.fspath(trace), target, protocol))
 
 
 def load_selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:

@@ -23,6 +23,7 @@ from roamcheck.spec.readings import NAMED_SETS
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
+    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.model.scenario import Scenario
 
 BOTH_WORLDS = "both"
@@ -32,7 +33,7 @@ class ConfigOptions(TypedDict):
     """The options that select the protocol, readings, assumptions and properties."""
 
     world: str | None
-    protocol: str | None
+    protocol: ProtocolChoice | None
     readings: str | None
     reading: tuple[str, ...]
     in_flight: str | None
@@ -139,7 +140,8 @@ CONFIG_OPTIONS = (
     click.option(
         "--protocol",
         metavar="NAME",
-        help="See `roamcheck list protocols` (default: the file's, else mft-pubsub).",
+        help="See `roamcheck list protocols`, or name a variant's FILE.py (default: the file's,"
+        " else mft-pubsub).",
     ),
     click.option(
         "--readings",

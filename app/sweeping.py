@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.loading import loader
 from roamcheck.checker.options import require_choice, require_integer
+from roamcheck.checker.pubsub.variants.variant import Variant, resolve
 from roamcheck.checker.spark.actions import spark_errors
 from roamcheck.checker.spark.session import active_session, spark_session
 from roamcheck.checker.storage.files import FileError
@@ -25,7 +26,6 @@ from roamcheck.checker.sweeps.sweep import Plan, run_sweep
 from roamcheck.checker.system import System
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.nodes.errors import UsageError
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
 if TYPE_CHECKING:
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
 # By parameter of a scenario: its field of Axes, and its values.
 SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
-    "protocol": ("protocols", KNOWN_PROTOCOLS),
     "readings": ("readings", NAMED_SETS),
     "in_flight": ("in_flight", ASSUMPTIONS["in-flight"]),
     "bounce": ("bounce", ASSUMPTIONS["bounce"]),
@@ -79,6 +78,7 @@ def make_plan(
     sources = (source for item in targets for source in scenario_sources(item))
     # Recorded with the results.
     asked = {**asdict(axes), **asdict(limits), "seeds": [*limits.seeds]}
+    asked["protocols"] = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
     return plan_scenarios(sources, axes, limits, asked)
 
 
@@ -86,11 +86,14 @@ def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
     """Return the fields of `Axes` that `params` sets. Raises UsageError for an unknown value."""
     axes: dict[str, Any] = {}
     for name, values in params.items():
-        require_choice("a parameter of a scenario", name, (*SCENARIO_AXES, "radio"))
+        require_choice("a parameter of a scenario", name, ("protocol", *SCENARIO_AXES, "radio"))
         axis = tuple(as_axis(name, values))
         # Its values, such as "silent:2", include a count, so they are parsed and not looked up.
         if name == "radio":
             axes["radios"] = tuple(parse_radio(str(value)) for value in axis)
+            continue
+        if name == "protocol":
+            axes["protocols"] = tuple(map(resolve, axis))
             continue
         field, choices = SCENARIO_AXES[name]
         for value in axis:

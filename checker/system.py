@@ -115,6 +115,10 @@ class System(ABC):
         sources = self.sources()
         return None if sources is None else json_digest([self.settings(), sources])
 
+    def require_shippable(self) -> None:
+        """Raise UsageError if a pickled copy would run other code than this process does."""
+        return
+
     def __repr__(self) -> str:
         return f"<System {'; '.join(self.heading())}>"
 

@@ -42,6 +42,7 @@ MARKERS: Final = (
 )
 
 SCENARIO_MANIFEST: Final = "scenario.toml"  # the file that names the model in a folder of logs
+VARIANT_COMMENT: Final = "# variant: "  # begins that file if the nodes ran a variant
 UPGRADE_HINT: Final = "upgrade roamcheck to open it"
 
 

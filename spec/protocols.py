@@ -9,6 +9,7 @@ from typing import Any
 
 from roamcheck.spec.repaired.state import ArrowBroker
 
+from . import rules as helpers
 from .algorithms import (
     alg1_mobile_clients,
     alg2_replay,
@@ -25,6 +26,7 @@ from .baselines import (
     rp16_alg2_dynamic_clients,
     rp16_alg3_dynamic_brokers,
     single_matching,
+    timestamp_replay,
 )
 from .messages import (
     Bmig,
@@ -51,7 +53,14 @@ from .messages import (
     Uns,
     UnsSince,
 )
-from .repaired import custody, mftr_alg1_turns, mftr_alg2_events, mftr_alg3_filters, mftr_alg4_links
+from .repaired import (
+    custody,
+    frames,
+    mftr_alg1_turns,
+    mftr_alg2_events,
+    mftr_alg3_filters,
+    mftr_alg4_links,
+)
 from .rules import Reaction, Rules
 from .state import Broker
 
@@ -82,6 +91,15 @@ ALGORITHMS: dict[str, ModuleType] = {
         mftr_alg4_links,
     )
 }
+# What a variant can replace: the algorithms, and the helpers and optional layers, which cite no
+# pseudocode.
+MODULES: dict[str, ModuleType] = {
+    **ALGORITHMS,
+    "rules": helpers,
+    "custody": custody,
+    "frames": frames,
+    "timestamp_replay": timestamp_replay,
+}
 
 STATIC = frozenset({"publish", "subscribe", "unsubscribe", "attach-publisher", "detach-publisher"})
 CLIENTS = STATIC | {"attach", "detach"}
@@ -93,7 +111,7 @@ NO_REPLAY = frozenset({"attach-without-replay"})
 class Protocol:
     """A bundled protocol.
 
-    Handlers are given as "module.function", so that they resolve in ALGORITHMS or a mutated copy.
+    Handlers are given as "module.function", so that they resolve in MODULES or in a copy of it.
     """
 
     name: str
@@ -114,7 +132,7 @@ class Protocol:
     on_link_down: str | None = None
     returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
     # handlers for the messages of optional layers
-    layers: Mapping[type, Any] = field(default_factory=dict)
+    layers: Mapping[type, str] = field(default_factory=dict)
     # reversing a next hop over an existing link can count as a migration (reading reroot)
     reroot_migrates: bool = True
 
@@ -272,7 +290,7 @@ PROTOCOLS: dict[str, Protocol] = {
             on_link_down="mftr_alg1_turns.on_link_down",
             returned="mftr_alg2_events.on_return",
             reroot_migrates=False,
-            layers={Got: custody.on_got, Done: custody.on_done},
+            layers={Got: "custody.on_got", Done: "custody.on_done"},
         ),
     )
 }
@@ -295,6 +313,11 @@ KNOWN_PROTOCOLS = {
 }
 
 
+def base_protocol(name: str) -> Protocol:
+    """Return the bundled protocol behind a name in results, which may be "BASE+VARIANT"."""
+    return KNOWN_PROTOCOLS[name.partition("+")[0]]
+
+
 @dataclass(frozen=True, slots=True)
 class Behaviour:
     """A protocol's handlers, resolved to functions."""
@@ -304,6 +327,9 @@ class Behaviour:
     on_link_down: LinkDown | None
     on_return: Handler
     clients: ModuleType
+    custody: ModuleType
+    frames: ModuleType
+    timestamp_replay: ModuleType
 
     def handle(self, i: Broker, z: Interface, m: Message, rules: Rules) -> Reaction:
         """Handle message m from z at broker i. Raises KeyError for an unsupported message type."""
@@ -312,19 +338,20 @@ class Behaviour:
 
 def behaviour(protocol: Protocol, algorithms: Mapping[str, ModuleType] | None = None) -> Behaviour:
     """Resolve the protocol's handlers in `algorithms`, by default the unmodified modules."""
-    modules = ALGORITHMS if algorithms is None else algorithms
+    modules = {**MODULES, **(algorithms or {})}
 
     def function(path: str) -> Any:
         module, _, name = path.partition(".")
         return getattr(modules[module], name)
 
+    paths = {**protocol.handlers, **protocol.layers}
     return Behaviour(
-        handlers={
-            **{kind: function(path) for kind, path in protocol.handlers.items()},
-            **protocol.layers,
-        },
+        handlers={kind: function(path) for kind, path in paths.items()},
         migrate=function(protocol.migrate) if protocol.migrate else None,
         on_link_down=function(protocol.on_link_down) if protocol.on_link_down else None,
         on_return=function(protocol.returned),
         clients=modules["clients"],
+        custody=modules["custody"],
+        frames=modules["frames"],
+        timestamp_replay=modules["timestamp_replay"],
     )

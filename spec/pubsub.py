@@ -14,7 +14,6 @@ from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.nodes.interface import LATER, Note
 
-from .baselines import timestamp_replay
 from .messages import (
     EVENT_MESSAGES,
     Ack,
@@ -34,7 +33,6 @@ from .messages import (
 )
 from .protocols import KNOWN_PROTOCOLS, Behaviour, Protocol, behaviour
 from .readings import PRINTED, SINCE_TIMESTAMP, Readings
-from .repaired import custody, frames
 from .repaired.frames import FRESH, LayeredSubscriber, Line
 from .rules import Reaction, Rules
 from .state import Broker, Owed, Publisher, Received, Subscriber
@@ -189,7 +187,7 @@ class Party(Generic[State]):
         outgoing: list[Any] = []
         for send in sends:
             if not isinstance(send, Note) and node.framed(send[0]):
-                line, frame = frames.send(node.line(send[0]), send[1])
+                line, frame = self.family.acts.frames.send(node.line(send[0]), send[1])
                 node = node.with_line(send[0], line)
                 send = (send[0], frame)
             outgoing.append(send)
@@ -204,11 +202,11 @@ class Party(Generic[State]):
         if isinstance(message, Earlier):
             return self, ()
         if isinstance(message, Ack):
-            line = frames.apply_ack(self.line(sender), message)
+            line = self.family.acts.frames.apply_ack(self.line(sender), message)
             return self.with_line(sender, line), ()
         if not isinstance(message, Frame):
             return self.handle(sender, message)
-        line, ack, inner = frames.receive(self.line(sender), message)
+        line, ack, inner = self.family.acts.frames.receive(self.line(sender), message)
         node = self.with_line(sender, line)
         if inner is None:
             return node, [(sender, ack)]
@@ -273,14 +271,16 @@ class BrokerNode(Party[Broker]):
             # No event is owed to its own publisher: PUB never goes back (TR19 Alg. 1 l.13).
             obligations = [note for note in self.debts(message) if note.to != sender]
         if isinstance(message, Mig) and config.replays_by_timestamp:
-            own = timestamp_replay.requeue_newer(own, sender, message, config.rules)  # type: ignore[arg-type]
+            own = self.family.acts.timestamp_replay.requeue_newer(
+                own, sender, message, config.rules
+            )
         own, sends = self.stamped(config.acts.handle(own, sender, message, config.rules))  # type: ignore[arg-type]
         return self.answer(own, [*obligations, *sends] if obligations else sends)
 
     def stamped(self, reaction: Reaction) -> Reaction:
         """Return a handler's result, with timestamps on its deliveries if replay needs them."""
         if self.family.replays_by_timestamp:
-            return timestamp_replay.stamp_deliveries(reaction)
+            reaction = self.family.acts.timestamp_replay.stamp_deliveries(reaction)
         return reaction
 
     def debts(self, message: Message) -> list[Note]:
@@ -310,7 +310,7 @@ class BrokerNode(Party[Broker]):
         clients = self.family
         if other in clients.subscribers:
             if clients.replays_by_timestamp:
-                i = timestamp_replay.await_mig(i, SubscriberId(other))
+                i = self.family.acts.timestamp_replay.await_mig(i, SubscriberId(other))
             return self.with_own(i.joined_by(other))  # type: ignore[arg-type]
         if other in clients.publishers:
             return self.with_own(i.joined_by_publisher(other))  # type: ignore[arg-type]
@@ -330,7 +330,7 @@ class BrokerNode(Party[Broker]):
         # not acknowledged, the unacknowledged frames, or what was sent after a client had left.
         in_flight: Iterable[Message] = ()
         if self.family.in_custody:
-            in_flight = custody.pending_messages(self.own, other)  # type: ignore[arg-type]
+            in_flight = self.family.acts.custody.pending_messages(self.own, other)
         elif self.family.framed:
             in_flight = self.line(other).unacknowledged
         elif self.family.returns:

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from roamcheck.app.simulation import SimulationResult as SimulationResult
     from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
     from roamcheck.checker.options import EngineOptions as EngineOptions
+    from roamcheck.checker.pubsub.variants.variant import Variant as Variant
+    from roamcheck.checker.pubsub.variants.variant import variant as variant
     from roamcheck.checker.result import PropertyResult as PropertyResult
     from roamcheck.checker.result import Result as Result
     from roamcheck.checker.system import System as System
@@ -98,6 +100,7 @@ _EXPORTS = {
         "RoamcheckWarning",
         "UsageError",
     ),
+    "roamcheck.checker.pubsub.variants.variant": ("Variant", "variant"),
     "roamcheck.checker.system": ("System",),
     "roamcheck.checker.result": ("PropertyResult", "Result"),
     "roamcheck.checker.verdicts.stats": ("Stats",),

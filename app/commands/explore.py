@@ -66,10 +66,8 @@ def explore(
     trace = None
     with report.redirect_model_output():
         if model is not None or loader.is_trace(subject):
-            reject_options(
-                ("protocol", "world", "given"), "does not apply to a trace, which records its own"
-            )
-            system, recording = loader.load_recording(subject, model)
+            reject_options(("world", "given"), "does not apply to a trace, which records its own")
+            system, recording = loader.load_recording(subject, model, protocol)
             trace = loader.replay_loaded(system, recording)
             # Show every property, and allow as many branches per step as the trace's model had.
             system = system.with_all_properties().with_branch_limits(trace.system.branch_limits)

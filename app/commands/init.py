@@ -81,16 +81,44 @@ def protocol(deduplicate=True):
 
 @click.command(epilog="Example: roamcheck init election.py")
 @click.argument("file", default="protocol.py")
-def init(file: str) -> None:
+@click.option(
+    "--variant",
+    "algorithm",
+    metavar="ALGORITHM",
+    help="Instead, write a variant of a published protocol with a copy of ALGORITHM, such as alg6.",
+)
+def init(file: str, algorithm: str | None) -> None:
     """Write a commented starter model to FILE (default: protocol.py).
 
     An existing file is never overwritten.
     """
     if not file.endswith(".py"):
         raise UsageError(f"{printable(file)}: expected a file name that ends in .py")
+    if algorithm is not None:
+        init_variant(file, algorithm)
+        return
+    write_new_file(file, STARTER_MODEL)
+    command = f"roamcheck check {shlex.quote(file)}"
+    report.say(f"wrote {file}; check it, then introduce a bug and read the counterexample:")
+    report.say(f"  {command}\n  {command} --set deduplicate=false")
+
+
+def init_variant(file: str, algorithm: str) -> None:
+    from roamcheck.checker.pubsub.variants.starter import find_algorithm, starter, starter_base
+
+    module = find_algorithm(algorithm)
+    write_new_file(file, starter(module))
+    base = starter_base(module)
+    option = f"--protocol {shlex.quote(file)}"
+    report.say(f"wrote {file}, a variant of {base}; edit it, then compare the two:")
+    report.say(f"  roamcheck sweep bundled --protocol {base} {option} --out results")
+    report.say("  roamcheck report results")
+
+
+def write_new_file(file: str, text: str) -> None:
     try:
         with Path(file).open("x", encoding="utf-8") as stream:
-            stream.write(STARTER_MODEL)
+            stream.write(text)
     except FileExistsError:
         raise FileError(f"{printable(file)}: already exists; name another file") from None
     except OSError as error:
@@ -98,6 +126,3 @@ def init(file: str) -> None:
             f"{printable(file)}: cannot be written: {error.strerror}; name a file in an existing,"
             " writable folder"
         ) from None
-    command = f"roamcheck check {shlex.quote(file)}"
-    report.say(f"wrote {file}; check it, then introduce a bug and read the counterexample:")
-    report.say(f"  {command}\n  {command} --set deduplicate=false")

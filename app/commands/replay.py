@@ -54,6 +54,9 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
 )
 @click.option("--open", "opens", is_flag=True, help="Write an HTML page beside TRACE and open it.")
 @model_option
+@click.option(
+    "--protocol", metavar="FILE.py", help="The variant to replay a scenario's trace with."
+)
 @common_options
 def replay_command(
     path: str,
@@ -62,6 +65,7 @@ def replay_command(
     form: str,
     opens: bool,
     model: str | None,
+    protocol: str | None,
     json_to: str | None,
 ) -> None:
     """Re-execute TRACE step by step, show what changed, and re-evaluate its property.
@@ -72,7 +76,7 @@ def replay_command(
     validate_options(step, interactive, form, is_json=lines.quiet)
     try:
         with report.redirect_model_output():
-            system, recording = loader.load_recording(path, model)
+            system, recording = loader.load_recording(path, model, protocol)
             if step is not None and step > len(recording.steps):
                 raise UsageError(
                     f"{printable(path)}: --step must be at most {len(recording.steps)}, got {step}"
@@ -82,6 +86,8 @@ def replay_command(
         # The file did load, so its steps can still be shown as they were recorded.
         print_recording(system, recording, executed=error.executed, form=form, lines=lines)
         report.warn(f"error: {printable(path)}: does not replay: {error}")
+        if change := loader.protocol_change(system, recording):
+            report.warn(f"note: {change}")
         sys.exit(ExitCode.DISAGREES)
     for warning in trace.warnings:
         report.warn(f"note: {printable(path)}: {warning}")

@@ -155,16 +155,18 @@ class Reporter:
     def print_traces(self, result: Result) -> None:
         """Print the most relevant trace and every exception's, or as many as `--tell` says."""
         traces = result.traces
-        # The model that `replay` must be given; None if the trace files are self-contained.
-        model = result.system.trace_files.required_target
+        # What `replay` must be given; nothing if the trace files are self-contained.
+        files = result.system.trace_files
+        required = {"--model": files.required_target, "--protocol": files.required_protocol}
+        options = [word for flag, value in required.items() if value for word in (flag, value)]
         # Traces of exceptions (`failures`) sort first, so "shortest" prints all of those, or else
         # one trace. None means no limit.
         count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
             for saved in self.saved:
-                if model is not None and saved.trace is traces[name]:
-                    command = ["roamcheck", "replay", str(saved.path), "--model", model]
+                if options and saved.trace is traces[name]:
+                    command = ["roamcheck", "replay", str(saved.path), *options]
                     report.say(f"to replay it:\n  {shlex.join(command)}")
 
 

@@ -394,6 +394,8 @@ def print_violations(
     if violated and not logs:
         # `validate` must be told a Python model (`required_target`); a scenario's logs name theirs.
         option = "" if system.trace_files.required_target is None else f" --of {name}"
+        if (variant := system.trace_files.required_protocol) is not None:
+            option += f" --protocol {variant}"
         command = f"`roamcheck validate DIR/{min(first.values()):04}{option} --tell`"
         report.say(f"to see the first violation, rerun with --logs DIR, then use {command}")
 

@@ -182,7 +182,7 @@ def simulate(
             )
             if protocol == "aodv":
                 warn_unused_by_aodv(params)
-            warn_unused_readings([protocol], readings)
+            warn_unused_readings([config.protocol], readings)
             sys.exit(
                 simulate_radio(
                     config,

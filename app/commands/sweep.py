@@ -265,6 +265,7 @@ def scenario_plan(scenarios: tuple[str, ...], options: SweepOptions) -> Plan:
 
 def generated_sources(options: SweepOptions, axes: Axes) -> Iterator[Source]:
     """Yield the scenarios of `--generate`."""
+    from roamcheck.checker.pubsub.config import split_protocol
     from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
     from roamcheck.checker.sweeps.scenarios.jobs import Source
     from roamcheck.checker.sweeps.scenarios.sources import generate_sources
@@ -277,7 +278,7 @@ def generated_sources(options: SweepOptions, axes: Axes) -> Iterator[Source]:
     # Without `--enumerate`, these are refused.
     warn_unused(["leaders", "where"] if options["enumerating"] else [], "on --generate")
     # A protocol of None means that `--protocol` was not given, so the default applies.
-    protocols = [name or "mft-pubsub" for name in axes.protocols]
+    protocols = [split_protocol(name or "mft-pubsub")[0] for name in axes.protocols]
     if generation.repeats_old_seed(["seed"], {*GENERATION_BOUNDS} - {"brokers", "subscribers"}):
         # That generator takes the upper ends of the ranges, but at least two brokers and one
         # subscriber.
@@ -299,7 +300,7 @@ def to_axes(options: SweepOptions) -> Axes:
 
     def axis(values: tuple[str, ...], all_values: Iterable[str] = ()) -> tuple[str | None, ...]:
         """Return an option's distinct values. None stands for the scenario's own setting."""
-        chosen = tuple(all_values) if ALL in values else values
+        chosen = [item for value in values for item in (all_values if value == ALL else [value])]
         return tuple(dict.fromkeys(chosen)) or (None,)
 
     return Axes(

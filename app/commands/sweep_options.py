@@ -5,7 +5,6 @@ import click
 from roamcheck.app.options import BOTH_WORLDS
 from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
 ALL = "all"
@@ -16,8 +15,8 @@ AXIS_OPTIONS = (
         "--protocol",
         "protocols",
         multiple=True,
-        type=click.Choice([*KNOWN_PROTOCOLS, ALL]),
-        help="Protocol to check, or all (repeatable; default: the scenario's).",
+        metavar="NAME",
+        help="A protocol, a variant's FILE.py, or all (repeatable; default: the scenario's).",
     ),
     click.option(
         "--readings",

@@ -50,7 +50,7 @@ REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
 @click.option(
     "--model",
     metavar="FILE.py",
-    help="The Python model that was swept. --html runs it to draw its traces.",
+    help="The Python model or variant that was swept. --html runs it to draw its traces.",
 )
 @common_options
 def sweep_report(
@@ -171,7 +171,8 @@ def write_page(
     """Write the page of the sweep in `folder`. `texts` has the shortest trace of each cause."""
     from roamcheck.app.pages.sweep_page import render_sweep
 
-    if "combinations" not in summary:
+    has_variant = any("+" in cause.get("protocol", "") for cause in summary["causes"])
+    if "combinations" not in summary and not has_variant:
         warn_unused(["model"], "on a sweep of scenarios")
         model = None
     with report.redirect_model_output():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import asdict, is_dataclass, replace
@@ -79,7 +80,9 @@ class PubSubPagePresenter(PagePresenter):
         scenario = self.config.scenario
         explanation = explanations.explain_violation(trace, messages)
         return Captions(
-            title=" · ".join(filter(None, (scenario.name, self.config.protocol, trace.property))),
+            title=" · ".join(
+                filter(None, (scenario.name, self.config.protocol_name, trace.property))
+            ),
             sentence=explanation.sentence,
             detail=explanation.detail,
             setting=f"Scenario: {scenario.title}" if trace.violation and scenario.title else "",
@@ -173,6 +176,8 @@ class PubSubPagePresenter(PagePresenter):
     def commands(self, file_name: str) -> list[str]:
         """Return `replay` and, for a bundled scenario, the `check` that finds the trace."""
         replay = f"roamcheck replay {file_name}"
+        if (variant := self.trace.system.trace_files.required_protocol) is not None:
+            replay += f" --protocol {shlex.quote(variant)}"
         if self.trace.property is None or (flags := check_flags(self.config)) is None:
             return [replay]
         arguments = [self.config.scenario.name, *flags, "--property", self.trace.property]
@@ -220,7 +225,11 @@ def check_flags(config: ScenarioConfig) -> list[str] | None:
         return None  # another scenario of the same name
     defaults = make_config(bundled, protocol=config.protocol, world=config.assume.world)
     flags = []
-    if config.protocol != bundled.protocol:
+    if config.variant is not None:
+        if config.variant.file is None:
+            return None
+        flags.append(f"--protocol {shlex.quote(config.variant.file)}")
+    elif config.protocol != bundled.protocol:
         flags.append(f"--protocol {config.protocol}")
     # A world is a preset of network assumptions. The default one needs no flag.
     if config.assume.world != "real":

@@ -124,13 +124,20 @@ def replayed(cause: Row, text: str, model: str | None) -> TraceView | str:
     Reading a sweep never runs a user's code, unless the user names it. A `model` that cannot be
     loaded raises RoamcheckError.
     """
-    if "network" in cause and model is None:
+    is_variant = "+" in cause.get("protocol", "")
+    if ("network" in cause or is_variant) and model is None:
         return "These are the recorded steps. To draw them, pass --model FILE.py to the report."
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:
         path = Path(folder, trace_name(dict(cause)))
         write_text(path, text)
         try:
-            return view_of(loader.replay_loaded(*loader.load_recording(str(path), model)))
+            target = model if "network" in cause else None
+            system, recording = loader.load_recording(
+                str(path), target, protocol=model if is_variant else None
+            )
+            if change := loader.protocol_change(system, recording):
+                return f"These are the recorded steps. They were not replayed: {change}."
+            return view_of(loader.replay_loaded(system, recording))
         except RoamcheckError as error:
             reason = str(error).replace(f"{path}: ", "")
             return f"These are the recorded steps. They could not be replayed: {reason}"

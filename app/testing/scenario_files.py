@@ -52,7 +52,7 @@ class ScenarioFile(pytest.File):
                 yield ScenarioItem.from_parent(
                     self,
                     name=f"{name}[{variant}]" if variant else name,
-                    title=f"{scenario.name}, {config.protocol}: {name}",
+                    title=f"{scenario.name}, {config.protocol_name}: {name}",
                     load=partial(api.load, scenario, protocol=protocol, readings=readings),
                     expected=listed.get(name, Expected(name, violated=False)),
                 )

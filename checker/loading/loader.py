@@ -7,8 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -23,7 +22,6 @@ from roamcheck.checker.traces.folder import read_header
 from roamcheck.checker.traces.recording import Recording
 from roamcheck.checker.traces.replay import replay_recording, starts_in
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.model import formats
 from roamcheck.model.compiler.faults.time import TICK_DIVIDES
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
@@ -31,22 +29,24 @@ from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.class_caches import forget_classes
-from roamcheck.nodes.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
+from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.spec.readings import NAMED_SETS
 
 from . import networks
 from .factories import as_params, build_network, find_factory, param_texts
 from .network_builder import RELINKS
 from .networks import UNNAMED, NetworkSystem
-from .projects import Project
+from .projects import FILE_TARGET, Project
+from .projects import model_errors as model_errors
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
+    from roamcheck.checker.pubsub.trace_format import Header
+    from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.model.scenario import Scenario
 
 Target: TypeAlias = "Network | Callable[..., Network] | Scenario | System | str | os.PathLike[str]"
 
-FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
 MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
 LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
 
@@ -54,7 +54,7 @@ LOG_MANIFESTS = (formats.SCENARIO_MANIFEST, networks.LOG_MANIFEST)
 class ScenarioOptions(TypedDict, total=False):
     """The options of `load` that apply only to TOML scenarios."""
 
-    protocol: str | None
+    protocol: ProtocolChoice | None
     readings: str | None
     reading: Mapping[str, str] | None
     assumptions: Mapping[str, str] | None
@@ -244,24 +244,6 @@ def load_network(target: Any, params: Mapping[str, object], recorded: str = "") 
     return NetworkSystem(network, name, texts, project, file=str(target))
 
 
-@contextmanager
-def model_errors(target: object) -> Iterator[None]:
-    """Turn an exception from importing or building a model into a ModelError."""
-    try:
-        yield
-    except (RoamcheckError, MemoryError):
-        raise
-    except SyntaxError as error:
-        line = (error.text or "").strip()
-        raise ModelError(f"{error.filename}:{error.lineno}: {error.msg}: {line}") from error
-    except SystemExit as error:
-        raise ModelError(
-            f'{target} exits when it is imported; move that code under `if __name__ == "__main__":`'
-        ) from error
-    except Exception as error:
-        raise ModelError(format_error(error)) from error
-
-
 # ---- stored traces and logs ----------------------------------------------------------------------
 
 
@@ -269,22 +251,28 @@ def is_trace(target: str) -> bool:
     return target.lower().endswith(".jsonl")
 
 
-def load_recording(path: str, target: Target | None = None) -> tuple[System, Recording]:
+def load_recording(
+    path: str, target: Target | None = None, protocol: ProtocolChoice | None = None
+) -> tuple[System, Recording]:
     """Parse a trace file and return it with the system in which it was recorded.
 
-    Reading a trace never runs code, so the trace of a network needs its `target`.
+    Reading a trace never runs code, so the trace of a network needs its `target`, and that of a
+    variant its `protocol`.
 
     A trace of a TOML scenario contains the scenario. For a network, several variants of the system
     are tried, and the first that has the trace's initial state is chosen.
     """
     from roamcheck.checker.pubsub import trace_format
 
+    if protocol is not None and (is_python(target) or isinstance(target, NetworkSystem)):
+        raise UsageError("--protocol applies only to a scenario's trace, which needs no --model")
     text = read_text(path)
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     family = str(read_header(text).get("format")).partition("/")[0]
     if family != formats.NETWORK_TRACE.partition("/")[0]:
         scenario = trace_format.loads(text, path)
-        return system_for_scenario_trace(path, scenario.header.config(), target), scenario
+        config = config_for_trace(path, scenario.header, target, protocol)
+        return system_for_scenario_trace(path, config, target), scenario
     recording = network_format.loads(text, path)
     if not isinstance(target, NetworkSystem) and not is_python(target):
         raise UsageError(
@@ -349,6 +337,27 @@ def with_needed_exclusions(
     return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
 
 
+def config_for_trace(
+    path: str, header: Header, target: Target | None, protocol: ProtocolChoice | None
+) -> ScenarioConfig:
+    """Return the recorded configuration, with the variant that `protocol` names, if any."""
+    from roamcheck.checker.pubsub.variants.variant import split
+
+    if isinstance(target, System):
+        if protocol is not None:
+            raise UsageError("protocol cannot be applied to a loaded model; pass it to load()")
+        return header.base_config()
+    if protocol is None:
+        return header.config(path)
+    base, variant = split(protocol)
+    if base != header.protocol:
+        raise UsageError(
+            f"{path}: is a trace of {header.protocol}, not of {base}; --protocol must be that, or"
+            " a variant of it"
+        )
+    return replace(header.base_config(), variant=variant)
+
+
 def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target | None) -> System:
     """Return the system in which to replay the scenario trace at `path`. Raises UsageError.
 
@@ -404,7 +413,21 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
         if recorded and current and recorded not in (current, system.without_capacity().digest()):
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
+    elif change := protocol_change(system, recording):
+        return replace(trace, warnings=(*trace.warnings, f"{change}, but it still replays"))
     return trace
+
+
+def protocol_change(system: System, recording: Recording) -> str | None:
+    """Return how the algorithms differ from those that recorded a scenario's trace, if they do."""
+    if isinstance(recording, network_format.NetworkRecording):
+        return None
+    from roamcheck.checker.pubsub.system import ScenarioSystem
+    from roamcheck.checker.pubsub.trace_format import ScenarioRecording
+
+    assert isinstance(system, ScenarioSystem)
+    assert isinstance(recording, ScenarioRecording)
+    return recording.header.protocol_change(system.config)
 
 
 def load_for_logs(folder: Path, target: Target | None = None, **options: Any) -> System:
@@ -423,6 +446,10 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
         stored = folder / formats.SCENARIO_MANIFEST
         if target is None and not stored.is_file():
             raise FileError(f"{folder}: has no {stored.name}; name the model with --of SCENARIO")
+        first_line = read_text(str(stored)).partition("\n")[0] if stored.is_file() else ""
+        is_named = isinstance(target, System) or options.get("protocol") is not None
+        if first_line.startswith(formats.VARIANT_COMMENT) and not is_named:
+            raise UsageError(f"{folder}: holds logs of a variant; name it with --protocol FILE.py")
         return load(target or stored, **options).on_sockets()
     if target is None:
         raise FileError(f"{folder}: holds logs of a Python network; name it with --of FILE.py")

@@ -12,6 +12,7 @@ import ast
 import importlib.util
 import linecache
 import os
+import re
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -23,14 +24,16 @@ from zipimport import zipimporter
 
 import roamcheck
 from roamcheck.checker.storage.files import FileError, detect_encoding
+from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.nodes.analysis.origins import (
     STANDARD_LIBRARY,
     is_source_name,
     is_user_path,
     top_level,
 )
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 
+FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
 NEVER_HIDDEN = {"roamcheck", "__main__", "__mp_main__"}
 
 
@@ -211,6 +214,24 @@ class Project:
                     files[name] = Path(origin)
                     queue.append(name)
         return files
+
+
+@contextmanager
+def model_errors(target: object) -> Iterator[None]:
+    """Turn an exception from importing or building a model into a ModelError."""
+    try:
+        yield
+    except (RoamcheckError, MemoryError):
+        raise
+    except SyntaxError as error:
+        line = (error.text or "").strip()
+        raise ModelError(f"{error.filename}:{error.lineno}: {error.msg}: {line}") from error
+    except SystemExit as error:
+        raise ModelError(
+            f'{target} exits when it is imported; move that code under `if __name__ == "__main__":`'
+        ) from error
+    except Exception as error:
+        raise ModelError(format_error(error)) from error
 
 
 @contextmanager

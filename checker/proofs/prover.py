@@ -16,6 +16,7 @@ from functools import partial
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
 from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
@@ -95,13 +96,19 @@ class Prover:
     """Proves properties, reusing results between protocols that share handlers and readings.
 
     A reading is an interpretation of ambiguous pseudocode. `mutant` names a fault to inject into
-    the algorithms, and `observe` receives progress messages.
+    the algorithms, and `observe` receives progress messages. With a `variant`, the prover is for
+    that alone, so that no result about another protocol is reused.
     """
 
     mutant: str | None = None
     deadline: float | None = None  # a time.monotonic() value
     observe: Callable[[str], None] = lambda text: None
+    variant: Variant | None = None
     _cache: dict[tuple[object, ...], list[_CachedInduction]] = field(default_factory=dict)
+
+    def of_variant(self, variant: Variant) -> Prover:
+        """Return a prover with the same settings, which knows no earlier result."""
+        return Prover(self.mutant, self.deadline, self.observe, variant)
 
     def prove(
         self, protocol: str, readings: Readings, label: str, names: Sequence[str] = PROVABLE
@@ -111,15 +118,18 @@ class Prover:
         `label` is the name of `readings` to show in the results.
         """
         definition = KNOWN_PROTOCOLS[protocol]
+        assert self.variant is None or self.variant.base == protocol
         for name in PROVABLE:
             if name not in names:
                 continue
             obstacle = why_not_applicable(name, definition) or why_readings_unsupported(
                 name, readings
             )
+            if self.variant is not None and name == NO_HOP_CYCLE:
+                obstacle = f"it is about the overlay, which runs no replacement; prove {protocol}"
             # NOT_APPLICABLE stands unless `_prove_property` runs and replaces it.
             proof = Proof(
-                protocol=protocol,
+                protocol=protocol if self.variant is None else self.variant.name,
                 readings=readings.as_dict(protocol),
                 label=label,
                 property=name,
@@ -158,7 +168,7 @@ class Prover:
                 proof.verdict = NOT_INDUCTIVE
                 proof.reached = find_witness(
                     proof.property,
-                    protocol=definition.name,
+                    protocol=self.variant or definition.name,
                     readings=readings,
                     mutant=self.mutant,
                     deadline=self.deadline,
@@ -216,6 +226,10 @@ class Prover:
         """Append to `results` while proving; return the names of the readings that may matter."""
         # Copies of the algorithm modules with the injected fault; None selects the originals.
         algorithms = apply(self.mutant) if self.mutant is not None else None
+        if self.variant is not None:
+            algorithms = linked = self.variant.link(algorithms, is_symbolic=True)
+            if reason := linked.guards.why_not_provable():
+                raise Undecided(reason)
         oracle = Oracle(self.deadline)
         all_readings = {reading.name for reading in fields(readings)}
         # Two properties have a proof of their own, which does not track the readings that it uses.
@@ -317,11 +331,13 @@ def distinct_counterexamples(
     return tuple(sorted(first.values(), key=lambda example: not example.violates_property))
 
 
-def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
+def select_protocols(names: Sequence[str], mutant: str | None) -> list[str | Variant]:
     """Return the named protocols; by default all, or all that the mutant affects.
 
     Raises UsageError.
     """
+    chosen = [load_variant(name) if is_variant_file(name) else name for name in names]
+    names = [item.base if isinstance(item, Variant) else item for item in chosen]
     for name in names:
         if name not in KNOWN_PROTOCOLS:
             raise UsageError(f"unknown protocol {name!r}; choose from {', '.join(KNOWN_PROTOCOLS)}")
@@ -333,7 +349,7 @@ def select_protocols(names: Sequence[str], mutant: str | None) -> list[str]:
             f"mutant {mutant} does not affect {', '.join(names)}; it applies to"
             f" {', '.join(affected)}"
         )
-    return list(names) or [name for name in KNOWN_PROTOCOLS if name in affected]
+    return chosen or [name for name in KNOWN_PROTOCOLS if name in affected]
 
 
 def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:

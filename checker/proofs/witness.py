@@ -16,6 +16,7 @@ from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.solver import Undecided
+from roamcheck.checker.pubsub.variants.variant import Variant
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.scenario import Scenario
 from roamcheck.nodes.violation import Violation
@@ -55,7 +56,7 @@ class NoWitness:
 
 def find_witness(
     name: str,
-    protocol: str,
+    protocol: str | Variant,
     readings: Readings,
     mutant: str | None,
     deadline: float | None,

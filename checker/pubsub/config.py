@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from types import ModuleType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from warnings import warn
 
 from roamcheck.model.interface import Model
@@ -30,6 +30,9 @@ from roamcheck.spec.readings import (
     require_applicable,
 )
 
+if TYPE_CHECKING:
+    from .variants.variant import ProtocolChoice, Variant
+
 # Heartbeat periods to explore if the overlay never converges and the state space may be infinite.
 DEFAULT_PERIODS = 4
 KNOWN_READINGS: dict[str, tuple[str, ...]] = {
@@ -42,10 +45,16 @@ class ScenarioConfig:
     """A scenario with every setting that its verdicts depend on."""
 
     scenario: Scenario
-    protocol: str
+    protocol: str  # a bundled one; for a variant, its base
     readings: Readings
     assume: Assumptions  # with the defaults resolved
     properties: tuple[str, ...]  # the selected ones, in the registry's order
+    variant: Variant | None = None
+
+    @property
+    def protocol_name(self) -> str:
+        """The name of the protocol in results, which tells a variant from its base."""
+        return self.protocol if self.variant is None else self.variant.name
 
     def why_not_applicable(self) -> str | None:
         """Return why the protocol cannot run this scenario, or None if it can."""
@@ -63,8 +72,15 @@ class ScenarioConfig:
             from .coverage.ablations import ablated
 
             algorithms = ablated(self.readings.removed, algorithms)
+        if self.variant is not None:
+            algorithms = self.variant.link(algorithms)
         return World(
-            self.scenario, KNOWN_PROTOCOLS[self.protocol], self.readings, self.assume, algorithms
+            self.scenario,
+            KNOWN_PROTOCOLS[self.protocol],
+            self.readings,
+            self.assume,
+            algorithms,
+            is_variant=self.variant is not None,
         )
 
     def effective_scenario(self) -> Scenario:
@@ -95,7 +111,7 @@ class ScenarioConfig:
 def make_config(
     scenario: Scenario,
     *,
-    protocol: str | None = None,
+    protocol: ProtocolChoice | None = None,
     readings: str | None = None,
     reading: Mapping[str, str] | None = None,
     assumptions: Mapping[str, str] | None = None,
@@ -114,8 +130,7 @@ def make_config(
     `losses` and `repeats` replace the budgets of lost messages and early retransmissions. `periods`
     limits the heartbeat periods explored. Empty `properties` selects all that apply.
     """
-    name = scenario.protocol if protocol is None else protocol
-    _require_known("protocol", name, KNOWN_PROTOCOLS)
+    name, variant = split_protocol(scenario.protocol if protocol is None else protocol)
     # This pseudo-protocol checks only how brokers build their tree, so clients are dropped.
     if name == OVERLAY:
         scenario = overlay_only(scenario)
@@ -182,7 +197,17 @@ def make_config(
         readings=values,
         assume=assume,
         properties=select_properties(scenario, name, values, properties),
+        variant=variant,
     )
+
+
+def split_protocol(protocol: ProtocolChoice) -> tuple[str, Variant | None]:
+    """Return the bundled protocol, and the variant of it if there is one. Raises RoamcheckError."""
+    if isinstance(protocol, str) and protocol in KNOWN_PROTOCOLS:
+        return protocol, None
+    from .variants.variant import split  # slow to import
+
+    return split(protocol)
 
 
 def _with_period_limit(

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from functools import cached_property
 from types import ModuleType
 from typing import Any, Self
 
+from roamcheck.checker.loading.projects import model_errors
+from roamcheck.checker.loading.watchdog import watch_user_code
 from roamcheck.checker.system import Deployment, ModelBuilder, System, T, json_digest
 from roamcheck.checker.traces.trace import Trace, TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import NodeLayout
-from roamcheck.model.formats import SCENARIO_MANIFEST
+from roamcheck.model.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.model.interface import Measure, Model, StepKind
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.initial import initial_state
@@ -24,12 +27,14 @@ from roamcheck.model.runtime.log import NodeConfig, log_codec
 from roamcheck.model.scenario import as_data, to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 
 from . import trace_format
 from .config import ScenarioConfig, select_properties
 from .coverage.guards import GuardCoverage, uncovered_guards
+from .coverage.substitution import assignment_problem, require_unassigned
 from .presenter.labels import assumptions_text, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
 
@@ -62,21 +67,35 @@ class ScenarioSystem(System):
     def settings(self) -> dict[str, Any]:
         return {
             "scenario": self.name,
-            "protocol": self.config.protocol,
+            "protocol": self.config.protocol_name,
             "readings": self.config.reading_values(),
             "world": self.world,
             "assumptions": trace_format.assumptions_data(self.config.assume),
             **({} if self.mutant is None else {"mutant": self.mutant}),
         }
 
-    def sources(self) -> Mapping[str, str]:
-        return {"scenario": json_digest(as_data(self.config.scenario))}
+    def sources(self) -> Mapping[str, str] | None:
+        if assignment_problem():
+            return None
+        sources = {"scenario": json_digest(as_data(self.config.scenario))}
+        variant = self.config.variant
+        return sources if variant is None else sources | {"variant": variant.digest()}
+
+    def require_shippable(self) -> None:
+        require_unassigned()
+
+    def source_files(self) -> list[str]:
+        project = self.config.variant and self.config.variant.project
+        files = project.imported_files().values() if project else ()
+        return [*super().source_files(), *map(str, files)]
 
     def heading(self) -> list[str]:
         config = self.config
+        variant = config.variant
+        source = KNOWN_PROTOCOLS[config.protocol].source if variant is None else variant.summary()
         return [
             f"{self.name}  {config.scenario.title}".rstrip(),
-            f"protocol {config.protocol} ({KNOWN_PROTOCOLS[config.protocol].source}), readings"
+            f"protocol {config.protocol_name} ({source}), readings"
             f" {readings_text(config)}, {assumptions_text(config)}",
             *([] if self.mutant is None else [f"with the mutant {self.mutant}"]),
         ]
@@ -135,6 +154,9 @@ class ScenarioSystem(System):
 
         return self.config.world(apply(self.mutant))
 
+    def imports(self) -> AbstractContextManager[object]:
+        return nullcontext() if self.config.variant is None else watch_user_code()
+
     def builder(self) -> ScenarioBuilder:
         return ScenarioBuilder(self)
 
@@ -146,12 +168,14 @@ class ScenarioSystem(System):
     def trace_files(self) -> TraceFiles:
         # File names omit the default readings, "printed". A mutant's trace cannot be replayed, so
         # it gets no file stem.
-        name = f"{self.name}.{self.config.protocol}.{readings_label(self.config)}"
+        name = f"{self.name}.{self.config.protocol_name}.{readings_label(self.config)}"
+        variant = self.config.variant
         return TraceFiles(
             stem=None if self.mutant else name.removesuffix(".printed"),
-            database_name=name,
+            database_name=name if variant is None else f"{name}.{variant.digest()[:12]}",
             required_target=None,
             encode=self.encode,
+            required_protocol=None if variant is None else variant.file or "FILE.py",
         )
 
     def encode(self, trace: Trace) -> str:
@@ -181,10 +205,26 @@ class ScenarioBuilder(ModelBuilder):
         if self.coverage is not None:
             system = replace(system, algorithms=self.coverage.algorithms)
         world = system.new_world()
-        return build(world, system.config.properties), world
+        # Subscribers attach while the initial state is built, which may run a replacement.
+        with model_errors(system.name) if world.is_variant else nullcontext():
+            return build(world, system.config.properties), world
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
-        return use(*self.compiled)
+        with self.system.imports():
+            result = use(*self.compiled)
+            self.verify()
+        return result
+
+    @property
+    def guards(self) -> FunctionGuards | None:
+        """The guards of a variant's replacements, once its model has been built."""
+        if "compiled" not in vars(self):
+            return None
+        return getattr(self.compiled[1].algorithms, "guards", None)
+
+    def verify(self) -> None:
+        if self.guards is not None:
+            self.guards.verify()
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""
@@ -202,6 +242,10 @@ class ScenarioBuilder(ModelBuilder):
         never fire or may wait forever.
         """
         yield from scenario_warnings(self.system.config.effective_scenario())
+        if problem := assignment_problem():
+            yield Caveat(problem)
+        if self.guards is not None:
+            yield from map(Caveat, self.guards.warnings())
         # Only a complete search shows that a move never fires.
         if model is None or exploration is None or not exploration.complete:
             return
@@ -276,7 +320,8 @@ class ScenarioDeployment(Deployment):
         """Return the name and TOML text of the file that describes the scenario of a run's logs."""
         config = self.system.config
         scenario = replace(config.effective_scenario(), protocol=config.protocol, expect=())
-        return SCENARIO_MANIFEST, to_toml(scenario)
+        comment = "" if config.variant is None else f"{VARIANT_COMMENT}{config.variant.name}\n"
+        return SCENARIO_MANIFEST, comment + to_toml(scenario)
 
     def alternatives(self) -> Iterator[tuple[str, ScenarioSystem]]:
         """Yield (description, system) for variants that each change one network assumption."""

@@ -7,10 +7,11 @@ Reading runs no code, and reports a malformed file in one line.
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
@@ -142,6 +143,16 @@ class TraceError(UsageError):
         return f"{printable(self.where)}:{self.line}: {self.problem}; {self.hint}"
 
 
+@dataclass(frozen=True)
+class RecordedVariant:
+    """What a trace says about the variant that it was recorded with. It holds none of its code."""
+
+    name: str
+    file: str | None  # only for messages: reading a trace never runs code
+    sources: str | None
+    code: str
+
+
 @dataclass(frozen=True, kw_only=True)
 class Header(RecordedHeader):
     """The first line of a trace file: everything that the execution depends on."""
@@ -152,9 +163,37 @@ class Header(RecordedHeader):
     assume: Assumptions  # with in_flight filled in
     version: str  # of roamcheck
     is_legacy: bool = False  # recorded before worlds existed; see trace_migration.py
+    variant: RecordedVariant | None = None  # of `protocol`
 
-    def config(self) -> ScenarioConfig:
-        """Return the configuration in which the trace was recorded."""
+    def config(self, path: str = "the file") -> ScenarioConfig:
+        """Return the configuration in which the trace was recorded.
+
+        Raises UsageError for a variant's trace, which does not contain its algorithms.
+        """
+        if self.variant is not None:
+            raise UsageError(
+                f"{path}: is a trace of the variant {self.variant.name}; name it with --protocol"
+                f" {self.variant.file or 'FILE.py'}, or in Python with protocol="
+            )
+        return self.base_config()
+
+    def protocol_change(self, config: ScenarioConfig) -> str | None:
+        """Return how the algorithms of `config` differ from the recorded ones, if they do."""
+        old = self.variant
+        new = config.variant
+        if old is not None and new is not None:
+            # Bytecode differs between versions of Python, so files are compared where possible.
+            has_files = old.sources and new.sources
+            if old.sources == new.sources if has_files else old.code == new.code():
+                return None
+            if old.name == new.name:
+                return "the variant has changed since this trace was recorded"
+        elif old is new:
+            return None
+        return f"this trace was recorded with {self.protocol if old is None else old.name}"
+
+    def base_config(self) -> ScenarioConfig:
+        """Return the recorded configuration, without its variant."""
         return ScenarioConfig(
             scenario=self.scenario,
             protocol=self.protocol,
@@ -207,12 +246,23 @@ def record(config: ScenarioConfig, trace: Trace) -> ScenarioRecording:
         version=__version__,
         initial=trace.initial_index,
         digest=digest(trace.vectors[0]),
+        variant=recorded_variant(config),
     )
     steps = tuple(
         RecordedStep(s.number, s.action, s.step.arguments, s.message, digest(s.after))
         for s in trace.steps
     )
     return ScenarioRecording(header, steps)
+
+
+def recorded_variant(config: ScenarioConfig) -> RecordedVariant | None:
+    if (variant := config.variant) is None:
+        return None
+    file = variant.file
+    # A trace may be passed on, so it does not reveal the folders of this machine.
+    if file is not None and (os.path.isabs(file) or not file.isprintable()):
+        file = printable(os.path.basename(file))
+    return RecordedVariant(variant.name, file, variant.sources, variant.code())
 
 
 # ---- writing -------------------------------------------------------------------------------------
@@ -253,6 +303,7 @@ def _header_data(header: Header) -> dict[str, JSON]:
         "format": _required_format(header),
         "scenario": as_data(header.scenario),
         "protocol": header.protocol,
+        **({} if header.variant is None else {"variant": asdict(header.variant)}),
         "readings": _readings_data(header),
         "assumptions": encode_assumptions(header.assume),
         "property": header.property,
@@ -388,7 +439,7 @@ def _read_header(data: dict[str, object]) -> Header:
             "unknown format" if actual_format else "missing",
             f"this version reads format = {show(FORMAT)} or {show(formats.TRACE)}",
         )
-    table = Table((), data, _HEADER_KEYS)
+    table = Table((), data, (*_HEADER_KEYS, "variant"))
     for key in _HEADER_KEYS:
         table.require(key, f"a header has {', '.join(_HEADER_KEYS)}")
     scenario = _read_scenario(table.get("scenario"))
@@ -417,10 +468,21 @@ def _read_header(data: dict[str, object]) -> Header:
         initial=_read_integer(table, "initial"),
         digest=_read_digest(table),
         is_legacy="world" not in assumptions.data,
+        variant=_read_variant(data["variant"]) if "variant" in data else None,
     )
     _check_consistency(header)
     _check_size(header)
     return header
+
+
+def _read_variant(data: object) -> RecordedVariant:
+    table = Table(("variant",), data, ("name", "file", "sources", "code"))
+    return RecordedVariant(
+        name=_read_text(table, "name"),
+        file=None if table.get("file") is None else _read_text(table, "file"),
+        sources=None if table.get("sources") is None else _read_text(table, "sources"),
+        code=_read_text(table, "code"),
+    )
 
 
 def _check_consistency(header: Header) -> None:
@@ -430,7 +492,7 @@ def _check_consistency(header: Header) -> None:
     liveness counterexample starts to repeat.
     """
     name = header.property
-    config = header.config()
+    config = header.base_config()
     if (name is None) != (header.violation is None):
         problem = "a violation without a property" if name is None else f"missing for {name}"
         raise FieldError(

@@ -155,6 +155,7 @@ def ship_system(system: System) -> ShippedSystem:
     # The params, assumptions and attributes. Only a model that is loaded anew needs them.
     settings: tuple[Mapping[str, Any], ...] = ()
     if not isinstance(system, NetworkSystem):
+        system.require_shippable()
         target = ShippedScenario(str(system.digest()), system, system.file)
     elif system.project is not None and system.file and is_reloadable(system, system.project):
         # Build "FILE.py:NAME", whether or not the user's target included the name.

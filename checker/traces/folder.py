@@ -26,6 +26,11 @@ def read_header(text: str) -> dict[str, Any]:
     return parse_object(line) or {}
 
 
+def variant_name(header: dict[str, Any]) -> object:
+    variant = header.get("variant")
+    return variant.get("name") if isinstance(variant, dict) else variant
+
+
 class TraceFolder:
     """Writes STEM.jsonl, or STEM.2.jsonl and so on where that name is taken.
 
@@ -58,5 +63,7 @@ class TraceFolder:
             return False
         # Never overwrite a file that is no trace, or that a newer release wrote.
         if "format" not in old or newer_version_problem(old["format"], old.get("version")):
+            return False
+        if variant_name(old) != variant_name(new):
             return False
         return all(old[key] == new.get(key) for key in IDENTITY if key in old)

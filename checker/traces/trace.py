@@ -247,6 +247,7 @@ class TraceFiles:
     database_name: str  # the model's subfolder in a Hypothesis example database
     required_target: str | None  # what `replay` and `validate` need; None: files are self-contained
     encode: Callable[[Trace], str]  # returns the contents of a trace's file
+    required_protocol: str | None = None  # the variant's file, which they need too
 
 
 class TraceSource(Protocol):

@@ -28,7 +28,7 @@ def commute(world: World, slot: Slot, first: Step, second: Step) -> bool:
         # A step's cost is (the budget's slot, its MoveCost).
         costs = [step.cost[1] for step in (first, second) if step.cost is not None]
         return len(costs) == 2 and costs[0].is_independent_of(costs[1])  # type: ignore[attr-defined]
-    if slot not in world.subscriber.values():
+    if world.is_variant or slot not in world.subscriber.values():
         return False
     has_obligations = appends_only_obligations(world, slot, first) or appends_only_obligations(
         world, slot, second
@@ -75,7 +75,10 @@ def append_bounds(
     append to. Only deliveries and returns to a broker get one.
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
-    for step in steps if not world.detects_separately else ():
+    # A variant's broker may disagree with the overlay about its neighbours.
+    if world.detects_separately or world.is_variant:
+        return bounds
+    for step in steps:
         if (
             step.action in ("deliver", "return")
             and (b := dict(step.arguments)["to"]) in world.broker

@@ -58,7 +58,8 @@ def effective_assumptions(assume: Assumptions, protocol: Protocol) -> Assumption
 class World(NodeLayout):
     """A scenario under a protocol, readings and assumptions.
 
-    `algorithms` replaces the published ones by a mutant or an instrumented copy.
+    `algorithms` replaces the published ones by a changed copy. With `is_variant` it has a user's
+    code, to which nothing applies that is known about the published handlers.
     """
 
     calls_start = False
@@ -70,8 +71,11 @@ class World(NodeLayout):
         readings: Readings,
         assume: Assumptions | None = None,
         algorithms: Mapping[str, ModuleType] | None = None,
+        is_variant: bool = False,
     ) -> None:
         self.scenario = scenario
+        self.algorithms = algorithms
+        self.is_variant = is_variant
         self.protocol = protocol
         self.assume = assume = effective_assumptions(assume or scenario.assume, protocol)
         # A model of only the overlay has no pub/sub brokers.
@@ -264,7 +268,8 @@ class World(NodeLayout):
         to.
         """
         subscribers = [c for c in self.visitors[BrokerId(b)] if c in self.subscriber]
-        answering = subscribers if self.instant and (may_query or self.in_custody) else []
+        may_reply = may_query or self.in_custody or self.is_variant
+        answering = subscribers if self.instant and may_reply else []
         recipients = subscribers if self.instant else []
         return [b, *answering], [*self.outgoing_channels[b], *recipients]
 

@@ -40,6 +40,7 @@ VALUES = examples(f"""
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
+    --variant alg6
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -201,8 +202,8 @@ FORMS = [
         needs={"--master local[2]": "master conf"},
         slow=True,
     ),
-    Form("replay TRACE", refused="model", values="--model NETWORK"),
-    Form("replay TRACE --model MODEL", "network", required="model"),
+    Form("replay TRACE", refused="model protocol", values="--model NETWORK"),
+    Form("replay TRACE --model MODEL", "network", required="model", refused="protocol"),
     *forms_for_both_inputs(
         "explore MODEL", reaches={SERVER: "protocol world set port"}, refused="model"
     ),

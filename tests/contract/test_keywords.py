@@ -125,6 +125,7 @@ def assert_applied_or_refused(function, call, kind, name, error):
         )
         for f in FUNCTIONS
         for k in keywords_of(f)
+        if f != "replay"  # it takes a trace; test_variants.py covers its `protocol`
     ],
 )
 def test_no_api_keyword_argument_is_silently_ignored(kind, function, name):

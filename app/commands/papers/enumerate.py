@@ -371,6 +371,7 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
 def check_all(options: CheckOptions, json_to: str | None, traces: str | None) -> None:
     """Check every scenario, summarize the violations by property and cause, then exit."""
     from roamcheck.checker.explorer.enumeration import batch
+    from roamcheck.checker.pubsub.config import split_protocol
     from roamcheck.checker.storage.files import require_writable_folder
 
     lines = report.JsonLines(json_to)
@@ -382,6 +383,10 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     def explore() -> int:
         if folder is not None:
             require_writable_folder(Path(folder))
+        # A variant is loaded once, so that an edit during the run does not mix two versions.
+        if options["protocol"] is not None:
+            name, variant = split_protocol(options["protocol"])
+            options["protocol"] = variant or name
         task = batch.BatchOptions(
             configure=partial(to_config, options=options),
             mutant=options["mutant"],

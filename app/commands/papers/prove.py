@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Sequence
+from itertools import filterfalse
 from typing import TYPE_CHECKING, TypedDict, Unpack
 
 import click
@@ -13,6 +14,7 @@ from roamcheck.app import report
 from roamcheck.app.options import common_options, parse_assignments, refuse, require_z3, warn_unused
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.loading import loader
+from roamcheck.checker.loading.projects import FILE_TARGET
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
@@ -80,6 +82,8 @@ def prove(
 ) -> None:
     """Prove invariants of each published PROTOCOL (default: all) by induction.
 
+    PROTOCOL may also be the FILE.py of a variant.
+
     The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
     timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
 
@@ -91,7 +95,8 @@ def prove(
     """
     lines = report.JsonLines(json_to)
     try:
-        for target in filter(None, (*protocols, scenario)):
+        # A protocol that is a Python file must be a variant, which is found out by loading it.
+        for target in filter(None, (*filterfalse(FILE_TARGET.fullmatch, protocols), scenario)):
             loader.require_scenario(target, "prove")
         if scenario is not None:
             warn_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
@@ -111,6 +116,7 @@ def prove_all(
 ) -> ExitCode:
     """Prove and report the selected properties of each protocol. Raises UsageError."""
     from roamcheck.checker.proofs import formatting, prover
+    from roamcheck.checker.pubsub.config import split_protocol
 
     for name in options["properties"]:
         if name not in prover.PROVABLE:
@@ -120,19 +126,22 @@ def prove_all(
             )
     values = parse_assignments(options["reading"], "--reading")
     # Each protocol with its readings (interpretations of ambiguous passages) and their label.
+    with report.redirect_model_output():
+        chosen = [*map(split_protocol, prover.select_protocols(protocols, options["mutant"]))]
     targets = [
-        (name, *prover.select_readings(options["readings"], values, name))
-        for name in prover.select_protocols(protocols, options["mutant"])
+        (name, variant, *prover.select_readings(options["readings"], values, name))
+        for name, variant in chosen
     ]
     started = time.monotonic()
     proofs = []
     interrupted = False
     with report.status() as observe:
         # The second argument is the deadline, which all proofs share.
-        engine = prover.Prover(options["mutant"], started + options["timeout"], observe)
+        shared = prover.Prover(options["mutant"], started + options["timeout"], observe)
         try:
             with defer_interrupts():
-                for protocol, readings, label in targets:
+                for protocol, variant, readings, label in targets:
+                    engine = shared if variant is None else shared.of_variant(variant)
                     for proof in engine.prove(
                         protocol, readings, label, options["properties"] or prover.PROVABLE
                     ):
@@ -204,6 +213,8 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
         report.say(f"scope of {name}:")
         for line in scope:
             report.say(f"  {line}")
+    if any("+" in p.protocol for p in proofs):
+        report.say("a variant is assumed to treat all brokers alike, and all subscribers")
     for name in attempted:
         report.say(f"{name} is strengthened by:")
         for line in ALL_STRENGTHENINGS[name]:

@@ -14,6 +14,7 @@ from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.loading import loader
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
@@ -152,6 +153,11 @@ class ExperimentConfig:
     world: RadioParameters
     aodv_options: Careful
     mutant: str | None = None
+    variant: Variant | None = None  # of `protocol`
+
+    @property
+    def protocol_name(self) -> str:
+        return self.protocol if self.variant is None else self.variant.name
 
 
 def parse_config(
@@ -171,6 +177,9 @@ def parse_config(
     """
     if name not in CONFIGURATIONS:
         raise UsageError(f"no configuration {name!r}; choose from {', '.join(CONFIGURATIONS)}")
+    with report.redirect_model_output():
+        variant = load_variant(protocol) if is_variant_file(protocol) else None
+    protocol = protocol if variant is None else variant.base
     world, aodv_options = parse_parameters({"speed": speed, **overrides}, protocol)
     if protocol != "aodv":
         return ExperimentConfig(
@@ -180,6 +189,7 @@ def parse_config(
             world=world,
             aodv_options=aodv_options,
             mutant=mutant,
+            variant=variant,
         )
     # AODV is the routing protocol used for comparison. Its `readings` below are a placeholder.
     if mutant or reading or readings:
@@ -197,13 +207,14 @@ def run_experiment(
     config: ExperimentConfig, seed: int, progress: Callable[[float], None] = lambda _: None
 ) -> Experiment:
     """Simulate one run to its end, passing the simulated time to `progress`."""
+    mutated = None if config.mutant is None else apply(config.mutant)
     run = Experiment(
         CONFIGURATIONS[config.configuration],
         protocol=config.protocol,
         readings=config.readings,
         world=config.world,
         seed=seed,
-        algorithms=None if config.mutant is None else apply(config.mutant),
+        algorithms=mutated if config.variant is None else config.variant.link(mutated),
         careful=config.aodv_options,
     )
     while run.advance(10.0):  # simulated seconds between progress reports
@@ -219,7 +230,7 @@ def run_record(
     metrics = (run or run_experiment(config, seed)).metrics()
     return {
         "configuration": config.configuration,
-        "protocol": config.protocol,
+        "protocol": config.protocol_name,
         "seed": seed,
         **metrics_json(metrics),
         "world": asdict(config.world),
@@ -247,8 +258,9 @@ def simulate_radio(
                 run = run_experiment(config, k, lambda now: show(f"{label}, {now:.0f} s"))  # noqa: B023
                 records.append(run_record(config, k, run))
                 if log is not None:
-                    stem = f"{config.configuration}.{config.protocol}.{k}"
-                    diagnosis = diagnose(run, config.protocol, config.readings, Path(log), stem)
+                    stem = f"{config.configuration}.{config.protocol_name}.{k}"
+                    protocol = config.variant or config.protocol
+                    diagnosis = diagnose(run, protocol, config.readings, Path(log), stem)
                     records[-1]["trace"] = None if diagnosis is None else str(diagnosis.trace)
                     notes.append(f"seed {k}: {describe_failure(run, diagnosis)}")
                 lines.add(records[-1])
@@ -276,7 +288,7 @@ class Diagnosis(NamedTuple):
 
 
 def diagnose(
-    run: Experiment, protocol: str, readings: Readings, folder: Path, stem: str
+    run: Experiment, protocol: str | Variant, readings: Readings, folder: Path, stem: str
 ) -> Diagnosis | None:
     """Check the moves around each delivery failure, and save the first counterexample.
 
@@ -286,6 +298,7 @@ def diagnose(
     before and after its publication become a small scenario, in windows of growing size, which is
     model checked. The scenario and its trace are saved in `folder` under the name `stem`.
     """
+    base = protocol.base if isinstance(protocol, Variant) else protocol
     # The simulator names its brokers with the prefix "b".
     brokers = [name for name in run.names if name.startswith("b")]
     for failure in run.delivery_failures()[:MAX_FAILURES]:
@@ -295,7 +308,7 @@ def diagnose(
                 continue
             prop = "no-duplicate" if failure.is_duplicate else "delivered"
             config = make_config(
-                scenario, protocol=protocol, reading=readings.as_dict(protocol), properties=(prop,)
+                scenario, protocol=protocol, reading=readings.as_dict(base), properties=(prop,)
             )
             result = api.check(loader.scenario_system(config), max_states=MAX_STATES, reduce=False)
             if (trace := result[prop].trace) is not None:
@@ -330,13 +343,13 @@ def print_runs(config: ExperimentConfig, speed: str, records: list[dict[str, Any
     report.say(
         f"{config.configuration}: {sizes.brokers} brokers, {sizes.subscribers} subscribers and"
         f" {sizes.publishers} publishers on {sizes.side:g} x {sizes.side:g} m, at {speed} m/s;"
-        f" {config.protocol}"
+        f" {config.protocol_name}"
     )
     rows: list[MetricsRow] = [([f"seed {record['seed']}"], record) for record in records]
     rows.append((["median"], medians(records)))
     if (published := published_metrics(config.configuration, speed, config.protocol)) is not None:
         # The papers cover only these two protocols. Others are compared with mft-pubsub's values.
-        is_same_protocol = config.protocol in ("mft-pubsub", "aodv")
+        is_same_protocol = config.protocol_name in ("mft-pubsub", "aodv")
         rows.append((["published" if is_same_protocol else "(mft-pubsub)"], published))
     print_metrics([""], rows)
 

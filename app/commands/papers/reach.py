@@ -90,7 +90,7 @@ def reach_one(
         return refuse(error)
     path = None
     if result.trace is not None and folder is not None:
-        stem = f"{config.scenario.name}.{config.protocol}.reach"
+        stem = f"{config.scenario.name}.{config.protocol_name}.reach"
         path = TraceFolder(Path(folder)).save(result.trace, stem)
     lines.add(search.as_record(result, path))
     if not lines.quiet:

@@ -112,7 +112,7 @@ def as_record(result: ReachResult, path: Path | None) -> dict[str, Any]:
     """Return the `--json` record of a query whose trace was saved at `path`."""
     return {
         "scenario": result.config.scenario.name,
-        "protocol": result.config.protocol,
+        "protocol": result.config.protocol_name,
         "reach": result.text,
         "answer": result.verdict,
         "how": result.method,

@@ -51,7 +51,7 @@ class CauseFinder:
         conjunct and the pseudocode lines executed. `printed=False` omits the lines, for mutants.
         """
         if not printed:
-            return Cause(config.protocol, name, counterexample.violation.conjunct, ())
+            return Cause(config.protocol_name, name, counterexample.violation.conjunct, ())
         covered: set[SourceLine] = set()
         state = model.initial_states[counterexample.initial]
         for index in counterexample.steps:
@@ -65,11 +65,12 @@ class CauseFinder:
             cited_lines(covered, KNOWN_PROTOCOLS[config.protocol].margin),
             key=lambda part: (part.source, part.algorithm),
         )
-        return Cause(config.protocol, name, counterexample.violation.conjunct, tuple(lines))
+        return Cause(config.protocol_name, name, counterexample.violation.conjunct, tuple(lines))
 
     def lines(self, config: ScenarioConfig, step: Step, state: State) -> tuple[SourceLine, ...]:
         """Return the source lines that the step executes in this state."""
-        step_key = config.protocol, config.readings, config.assume, step.action, step.arguments
+        protocol = config.variant or config.protocol  # a variant is compared by identity
+        step_key = protocol, config.readings, config.assume, step.action, step.arguments
         context = step_input(step, state)
         # A step depends only on the message that it consumes and the slots that it reads.
         key = (*step_key, context.head, *context.values())

@@ -1,7 +1,6 @@
 """Compile mutated or instrumented copies of the algorithm modules, and parse their line tags.
 
-The copies import each other but are not in `sys.modules`, so the originals are unaffected. They
-keep the original file names and line numbers.
+The copies keep the original file names and line numbers. `substitution.py` links them.
 """
 
 from __future__ import annotations
@@ -10,21 +9,23 @@ import ast
 import builtins
 import inspect
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cache, lru_cache
-from importlib.util import resolve_name
-from types import CodeType, FunctionType, ModuleType
-from typing import Any
+from types import CodeType, ModuleType
 
-from roamcheck.spec.protocols import ALGORITHMS, Protocol
+from roamcheck.spec.protocols import ALGORITHMS, MODULES, Protocol
+from roamcheck.spec.readings import PRINTED
+
+from .substitution import Function, Substitution, function_name
 
 # (module name, source text) -> the source or syntax tree to run instead
 Transform = Callable[[str, str], str | ast.Module]
-Function = tuple[str, str]  # (module name, function name)
 
 # The short name of each algorithm module, by its import name.
 SHORT_NAMES = {module.__name__: name for name, module in ALGORITHMS.items()}
+# The module of each optional layer, by the reading that enables it.
+LAYERS = {"acknowledged-links": "frames", "custody": "custody", "replay": "timestamp_replay"}
 _CITATION = re.compile(r"(TR19|RP16|WN23|MFTR) Algorithm (\d)[^;]*?\(lines (\d+)–(\d+)\)")
 # As in "# l.16–17 | WN23 l.22". Groups: first and last line; the journal; its first and last line.
 _TAG = re.compile(r"# l\.(\d+)(?:–(\d+))?(?: \| (WN23) l\.(\d+)(?:–(\d+))?)?$")
@@ -36,7 +37,7 @@ _TAG = re.compile(r"# l\.(\d+)(?:–(\d+))?(?: \| (WN23) l\.(\d+)(?:–(\d+))?)?
 def source(module: str) -> str:
     """Return the source text of an algorithm module."""
     try:  # the loader is not enough: pytest's assertion-rewriting loader has no get_source
-        return inspect.getsource(ALGORITHMS[module])
+        return inspect.getsource(MODULES[module])
     except OSError as error:
         raise ImportError(f"{module} is installed without its source") from error
 
@@ -66,11 +67,11 @@ def recompile(
     """Return a transformed copy of every algorithm module, for `ScenarioConfig.model`.
 
     `transform` maps a module's name and source to the source or syntax tree to run.
-    `extra_builtins` are names that the copies can use without an import. The copies import each
+    `extra_builtins` are names that the copies can use without an import. The copies call each
     other, not the originals.
     """
-    copies = Recompiled(transform, extra_builtins)
-    scope = {**vars(builtins), **(extra_builtins or {}), "__import__": _importer(copies)}
+    compiled = {}
+    scope = {**vars(builtins), **(extra_builtins or {})}
     for name, original in ALGORITHMS.items():
         copy = ModuleType(original.__name__, original.__doc__)
         vars(copy).update(
@@ -78,7 +79,10 @@ def recompile(
         )
         transformed = transform(name, source(name))
         exec(_compile(transformed, str(original.__file__)), vars(copy))
-        copies[name] = copy
+        compiled[name] = copy
+    copies = Recompiled(transform, extra_builtins)
+    linked = Substitution(compiled).link({})
+    copies.update({name: linked[name] for name in ALGORITHMS})
     return copies
 
 
@@ -95,70 +99,35 @@ def _compile_text(text: str, file: str) -> CodeType:
     return compile(text, file, "exec", dont_inherit=True)
 
 
-def _importer(copies: Mapping[str, ModuleType]) -> Callable[..., ModuleType]:
-    """Return an `__import__` that resolves algorithm modules to their copies."""
-
-    def import_(
-        name: str,
-        globals: Mapping[str, Any] | None = None,
-        locals: Mapping[str, object] | None = None,
-        fromlist: Sequence[str] | None = (),
-        level: int = 0,
-    ) -> ModuleType:
-        absolute = resolve_name("." * level + name, (globals or {}).get("__package__"))
-        # SHORT_NAMES has the algorithm modules. `fromlist` is non-empty for `from … import …`.
-        if absolute in SHORT_NAMES and fromlist:
-            sibling = SHORT_NAMES[absolute]
-            if sibling not in copies:
-                raise ImportError(
-                    f"{sibling} is imported by a module that comes before it in ALGORITHMS"
-                )
-            return copies[sibling]
-        # Any other form of import would bind the original module, not its copy.
-        for module in (absolute, *(f"{absolute}.{member}" for member in fromlist or ())):
-            if module in SHORT_NAMES:
-                raise ImportError(
-                    "an algorithm module must import its siblings as"
-                    f" `from .{SHORT_NAMES[module]} import …`"
-                )
-        return __import__(name, globals, locals, fromlist or (), level)
-
-    return import_
-
-
 # ---- call graph ----------------------------------------------------------------------------------
 
 
 def reachable_functions(protocol: Protocol) -> frozenset[Function]:
     """Return the algorithm functions that the protocol can call, directly or indirectly."""
+    return frozenset(name for name in used_functions(protocol) if name[0] in ALGORITHMS)
+
+
+def used_functions(protocol: Protocol) -> frozenset[Function]:
+    """As `reachable_functions`, with those of the helpers and the optional layers."""
     # Each has the form "module.function".
     entry_points = [
         *protocol.handlers.values(),
         *(path for path in (protocol.migrate, protocol.on_link_down, protocol.returned) if path),
     ]
-    pending = [_function(*path.split(".")) for path in entry_points]
-    # The code of subscribers and publishers is shared by all protocols.
-    pending += [f for f in vars(ALGORITHMS["clients"]).values() if isinstance(f, FunctionType)]
-    reached: dict[Function, None] = {}
+    pending = [vars(MODULES[path.split(".")[0]])[path.split(".")[1]] for path in entry_points]
+    # The nodes call these modules directly. That of the clients is shared by all protocols.
+    readings = PRINTED.as_dict(protocol.name)
+    layers = [module for reading, module in LAYERS.items() if reading in readings]
+    pending += [f for module in ("clients", *layers) for f in vars(MODULES[module]).values()]
+    reached: set[Function] = set()
     while pending:
         f = pending.pop()
-        module = SHORT_NAMES.get(f.__module__)
-        if module is not None and (module, f.__name__) not in reached:
-            reached[module, f.__name__] = None
+        if (name := function_name(f)) is not None and name not in reached:
+            reached.add(name)
             if f.__name__ == "on_return" and not protocol.queues:
                 continue  # without queues it returns before calling anything
-            pending += [
-                g
-                for name in _global_names(f.__code__)
-                if isinstance(g := f.__globals__.get(name), FunctionType)
-            ]
+            pending += map(f.__globals__.get, _global_names(f.__code__))
     return frozenset(reached)
-
-
-def _function(module: str, name: str) -> FunctionType:
-    f = getattr(ALGORITHMS[module], name)
-    assert isinstance(f, FunctionType)
-    return f
 
 
 def _global_names(code: CodeType) -> list[str]:

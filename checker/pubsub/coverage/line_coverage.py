@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from functools import cache
 from types import ModuleType
 
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
+from roamcheck.spec.protocols import Protocol, base_protocol
 
 from .instrumentation import LineRange, function_spans, reachable_functions, recompile, tags
 from .line_tags import executable_tags, select_numbering
@@ -50,7 +50,7 @@ def printed_lines(name: str) -> Mapping[str, frozenset[tuple[str, int]]]:
     """Map each pseudocode line that protocol `name` can reach, such as "TR19 Alg. 6 l.24", to the
     Python lines that implement it, in paper order.
     """
-    protocol = KNOWN_PROTOCOLS[name]
+    protocol = base_protocol(name)
     source_lines: dict[LineRange, SourceLines] = {}
     for module, function in reachable_functions(protocol):
         first, last = function_spans(module)[function]

@@ -447,4 +447,6 @@ def replay_command(cause: Row) -> str:
     if "network" in cause:
         # "place" is where the model is defined. For one from a notebook, it is just its name.
         command += ["--model", "FILE.py" if cause["place"] == cause["network"] else cause["place"]]
+    elif "+" in cause["protocol"]:  # a variant, by default named after its file
+        command += ["--protocol", cause["protocol"].partition("+")[2] + ".py"]
     return shlex.join(command)

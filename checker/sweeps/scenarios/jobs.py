@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any
 
 from roamcheck import __version__
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
+from roamcheck.checker.pubsub.coverage.substitution import require_unassigned
 from roamcheck.checker.pubsub.trace_format import header_assumptions
+from roamcheck.checker.pubsub.variants.variant import ProtocolChoice, Variant, resolve
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.checker.sweeps.sweep import SCENARIOS, Plan
@@ -59,7 +61,7 @@ def parse_radio(text: str) -> Radio:
 class Axes:
     """The values to combine for each scenario. None keeps the scenario file's setting."""
 
-    protocols: tuple[str | None, ...] = (None,)
+    protocols: tuple[ProtocolChoice | None, ...] = (None,)
     readings: tuple[str | None, ...] = (None,)  # named sets
     reading: tuple[tuple[str, str], ...] = ()  # single values, in every job
     worlds: tuple[str | None, ...] = (None,)
@@ -75,6 +77,8 @@ def plan_scenarios(
 ) -> Plan:
     """Return the plan of a sweep. `asked` describes its options. Raises UsageError."""
     limits.validate()
+    require_unassigned()
+    axes = replace(axes, protocols=load_protocols(axes.protocols))
     keys: dict[str, None] = {}  # an ordered set
 
     def distinct_jobs() -> Iterator[Job]:
@@ -90,6 +94,18 @@ def plan_scenarios(
     asked = {**asked, "checksum of the scenarios": signature(*keys)}
     checker = ScenarioChecker(limits, axes.properties)
     return Plan(kind=SCENARIOS, asked=asked, jobs=jobs, limits=limits, execute=checker)
+
+
+def load_protocols(choices: Iterable[ProtocolChoice | None]) -> tuple[str | Variant | None, ...]:
+    """Load each variant once. Raises UsageError if the rows could not tell two of them apart."""
+    protocols = tuple(None if choice is None else resolve(choice) for choice in choices)
+    digests: dict[str, str] = {}
+    for variant in (protocol for protocol in protocols if isinstance(protocol, Variant)):
+        if digests.setdefault(variant.name, variant.digest()) != variant.digest():
+            raise UsageError(
+                f"two variants are called {variant.name}; give one a name, variant(..., name=...)"
+            )
+    return protocols
 
 
 def scenario_inputs(source: Source, axes: Axes) -> Iterator[ScenarioInput]:
@@ -137,6 +153,7 @@ def config_to_json(config: ScenarioConfig) -> dict[str, Any]:
     return {
         "scenario": as_data(config.scenario),
         "protocol": config.protocol,
+        **({} if config.variant is None else {"variant": config.variant.digest()}),
         "readings": config.reading_values(include_unused=True),
         "assumptions": header_assumptions(config.assume),
         "properties": list(config.properties),

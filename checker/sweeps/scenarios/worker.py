@@ -59,7 +59,7 @@ class ScenarioChecker(JobChecker):
         return {
             "place": source.origin,
             "scenario": config.scenario.name,
-            "protocol": config.protocol,
+            "protocol": config.protocol_name,
             "readings": source.readings or "file",
             "world": assume.world_text(),
             "in_flight": assume.in_flight,

@@ -42,6 +42,25 @@ def test_sweep_without_a_folder_caches_the_rows_of_both_phases(session):
 
 
 @pytest.mark.slow
+def test_variant_reaches_executors_that_cannot_import_it(session, tmp_path):
+    file = tmp_path / "mine.py"
+    file.write_text(
+        "from roamcheck import variant\n"
+        "from roamcheck.spec.algorithms import alg6_bmig\n"
+        "def is_closer(i, s, h, h_j, rules):\n"
+        "    from my_hops import is_shorter\n"
+        "    return is_shorter(h_j, i.stamp(s).h)\n"
+        "protocol = variant('mft-pubsub', replace={alg6_bmig.is_closer: is_closer})\n"
+    )
+    (tmp_path / "my_hops.py").write_text("def is_shorter(new, old):\n    return new <= old\n")
+    frame = sweep("broker-migration-far", params={"protocol": ["mft-pubsub", file]}, spark=session)
+    assert {(row.protocol, row.outcome, row.states) for row in frame.collect()} == {
+        ("mft-pubsub", "violated", 19),
+        ("mft-pubsub+mine", "holds", 18),
+    }
+
+
+@pytest.mark.slow
 def test_interrupt_cancels_running_tasks_and_keeps_finished_ones(session, tmp_path):
     def execute(job):
         while job.number:

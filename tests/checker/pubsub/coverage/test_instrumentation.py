@@ -2,8 +2,6 @@
 
 import sys
 
-import pytest
-
 from roamcheck.checker.pubsub.coverage.instrumentation import (
     reachable_functions,
     recompile,
@@ -73,22 +71,11 @@ def test_instrumented_modules_see_injected_builtins() -> None:
     assert {module.seen for module in copies.values()} == {7}
 
 
-@pytest.mark.parametrize(
-    ("line", "message"),
-    [
-        (
-            "from ..algorithms.returns import on_return",
-            "returns is imported by a module that comes before it",
-        ),
-        ("from ..algorithms import returns", "must import its siblings as"),
-        ("import roamcheck.spec.algorithms.returns", "must import its siblings as"),
-    ],
-)
-def test_instrumentation_rejects_an_import_of_an_uninstrumented_algorithm_module(
-    line: str, message: str
-) -> None:
-    with pytest.raises(ImportError, match=message):
-        recompile(lambda module, text: f"{text}\n{line}\n")
+def test_copies_import_each_other_in_any_order_and_form() -> None:
+    imports = "from ..algorithms import returns\nfrom ..algorithms.returns import concerned"
+    copies = recompile(lambda module, text: f"{text}\n{imports}\n")
+    assert copies["alg2_replay"].returns is copies["returns"]
+    assert copies["alg2_replay"].concerned is copies["returns"].concerned
 
 
 def test_pseudocode_line_tags_cite_both_technical_report_and_journal_paper() -> None:

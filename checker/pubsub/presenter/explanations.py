@@ -292,13 +292,15 @@ def explain_wrong_routing_table(evidence: Evidence) -> Explanation:
     )
 
 
-def explain_future_timestamp(evidence: Evidence) -> Explanation:
-    """Explain that a broker stores a sequence number that the subscriber has not yet used."""
+def explain_impossible_timestamp(evidence: Evidence) -> Explanation:
+    """Explain that a broker stores an unused sequence number, or a hop count below 1."""
     values = evidence.values
-    return Explanation(
-        f"{values['broker']} has a timestamp that {values['subscriber']} never sent.",
-        format_values(evidence),
-    )
+    # Only the violation about the sequence number says what the subscriber has sent.
+    if "sent" in values:
+        sentence = f"{values['broker']} has a timestamp that {values['subscriber']} never sent."
+    else:
+        sentence = f"{values['broker']} stores a hop count below 1 for {values['subscriber']}."
+    return Explanation(sentence, format_values(evidence))
 
 
 def explain_direction_conflict(evidence: Evidence) -> Explanation:
@@ -379,7 +381,7 @@ EXPLAINERS: Mapping[str, Callable[[Evidence], Explanation]] = {
     "one-next-hop": explain_multiple_next_hops,
     "no-phantom": explain_phantom,
     "no-duplicate": explain_duplicate,
-    "timestamp-bound": explain_future_timestamp,
+    "timestamp-bound": explain_impossible_timestamp,
     "arrow": explain_direction_conflict,
     "routing-converged": explain_wrong_routing_table,
     "no-routing-loop": explain_broken_route,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -282,12 +283,25 @@ def track_heartbeats(trace: Trace) -> Iterator[TrackedMessage]:
             channel = arguments["from"], arguments["to"]
             # "hear" receives the oldest heartbeat and "miss" loses it. "delay" moves it to `late`,
             # from where a step with the argument "late" takes it.
-            message = late[channel].pop(0) if "late" in arguments else in_flight[channel].pop(0)
+            # Delayed heartbeats arrive in any order, and their rounds age. So `late` is kept in the
+            # overlay's sorted order, and they are found by position.
+            before = step.before[0]
+            assert isinstance(before, HeartbeatOverlay)
+            delayed = [beat for candidate, beat in before.late if candidate == channel]
+            if "late" in arguments:
+                message = late[channel].pop(delayed.index(heartbeat_of(step)))
+            else:
+                message = in_flight[channel].pop(0)
             if step.step.action == "delay":
-                late[channel].append(message)
+                late[channel].insert(bisect_right(delayed, heartbeat_of(step)), message)
             else:
                 message.ended_at = step.number
                 message.fate = DELIVERED if step.step.action == "hear" else LOST
+        # Delayed heartbeats go down with their link too.
+        for channel in late.keys() - {channel for channel, _ in overlay.late}:
+            for message in late.pop(channel):
+                message.ended_at = step.number
+                message.fate = DROPPED
         # Compare with the state: missing heartbeats went down with their link, and extra ones
         # were sent in this step.
         air: dict[Channel, tuple[Heartbeat, ...]] = {**dict(overlay.air)}

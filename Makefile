@@ -24,8 +24,8 @@ COMPILE := $(BIN)/python -m compileall -q build # as pip does with packages that
 .PHONY: demo check check-integration check-newest check-all bench docs install clean lint types FORCE
 
 demo: $(VENV)/installed-for-use
-	@echo '$$ roamcheck check child-above-parent'
-	@$(BIN)/roamcheck check child-above-parent; code=$$?; \
+	@echo '$$ roamcheck check client-then-broker'
+	@$(BIN)/roamcheck check client-then-broker; code=$$?; \
 	case $$code in \
 	1) echo; echo 'Exit code 1: violations were found, as this scenario is meant to show.' ;; \
 	0) echo; echo 'Exit code 0, but this scenario has violations to find: something is wrong.'; exit 1 ;; \

@@ -46,7 +46,7 @@ class PropertyInfo:
     name: str
     scope: str  # where it is evaluated; one of the constants below
     description: str
-    source: str
+    source: str  # the passage that motivates it; few of them state the property
     required: bool = True  # affects the exit code even if not selected by name
     violation_persists: bool = False  # no later state satisfies it again
     needs_timestamps: bool = False
@@ -90,7 +90,7 @@ PROPERTIES: dict[str, PropertyInfo] = {
             "no-duplicate",
             EVERY_STATE,
             "a subscriber receives each event at most once",
-            "TR19 §3",
+            "not promised; PF12 §2.4 counts duplicates against JEDI",
             violation_persists=True,
         ),
         PropertyInfo(
@@ -147,7 +147,7 @@ PROPERTIES: dict[str, PropertyInfo] = {
             "delivered",
             QUIESCENT,
             "every event owed to a subscriber is delivered, or queued in another partition",
-            "TR19 §7",
+            "WN23 §2.3, §6.1",
         ),
         PropertyInfo(
             "eventual-quiescence",
@@ -159,7 +159,7 @@ PROPERTIES: dict[str, PropertyInfo] = {
             "eventual-delivery",
             RUN,
             "eventual-quiescence, and delivered in every quiescent state with the budget spent",
-            "TR19 §7",
+            "WN23 §2.3, §6.1",
         ),
         PropertyInfo(
             "publisher-order",

@@ -97,10 +97,10 @@ READINGS: tuple[Reading, ...] = (
     ),
     Reading(
         "hop-test",
-        "TR19 Alg. 6 l.24, 28",
-        "for equal t, does BMIG compare its own h or the path length h + h_j + 1, or is it "
-        "rejected only by the home broker?",
-        ("message", "path", "home"),
+        "TR19 Alg. 6 l.24, 28, against §6",
+        "for equal t, does BMIG compare its own h (the pseudocode), the count h_j listed in C_j "
+        "(the prose) or the path length h + h_j + 1, or is it rejected only by the home broker?",
+        ("message", "path", "home", "listed"),
         amended="home",
     ),
     Reading(

@@ -69,6 +69,9 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
 def is_closer(i: Broker, s: SubscriberId, h: int, h_j: int, rules: Rules) -> bool:
     """Return whether BMIG's sender seems closer to s, given equal t (lines 24 and 28)."""
     match rules.readings.hop_test:
+        case "listed":
+            # The prose of TR19 §6 and WN23 §5 compares the count in C_j, where line 24 has h.
+            return h_j <= i.stamp(s).h
         case "path":
             return h + h_j + 1 <= i.stamp(s).h
         case "home":

@@ -431,6 +431,7 @@ CASES: dict[str, list[tuple[Callable[[Readings], Any], dict[str, Any]]]] = {
                 "message": [["accepts", "accepts", "refuses"]] * 3,
                 "path": [["accepts", "refuses", "refuses"]] * 3,
                 "home": [["accepts"] * 3, ["refuses"] * 3, ["refuses"] * 3],
+                "listed": [["accepts", "refuses", "accepts"]] * 3,
             },
         ),
     ],

@@ -17,7 +17,7 @@ mig-next-hop: neighbour-only
 mig-stop: named-broker, routing-table•
 stale-mig: drop, answer•
 guard-hop: message, path•
-hop-test: message, path, home•
+hop-test: message, path, home•, listed
 newer-child: reroute-now, await-answer•
 old-set: parent, dead-hop•
 children: all-but-old, neither-old-nor-new, live
@@ -82,7 +82,7 @@ def test_unknown_pseudocode_interpretation_is_rejected_with_the_valid_choices() 
     with pytest.raises(ReadingError, match="unknown reading 'hop'; expected one of queue, flush"):
         PRINTED.with_values({"hop": "home"})
     with pytest.raises(
-        ReadingError, match="hop-test has no value 'house'; values are message, path, home"
+        ReadingError, match="hop-test has no value 'house'; values are message, path, home, listed"
     ):
         PRINTED.with_values({"hop-test": "house"})
 

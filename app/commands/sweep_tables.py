@@ -303,4 +303,6 @@ def print_causes(causes: list[Row]) -> None:
         if row["cause_lines"]:
             print_text(f"runs {describe(parse_citations(row['cause_lines']))}", INDENT)
         report.say(INDENT + escape_controls(row["trace"]))
+        if "+" in row["protocol"]:
+            print_text("to replay it, name the variant's file with --protocol", INDENT)
     print_omitted(len(causes), MAX_PRINTED_CAUSES)

@@ -21,6 +21,17 @@ from support.reports import report_json, sweep_counting
 pytestmark = pytest.mark.integration
 PUBLISHED = "mft-pubsub"
 REPAIRED = "mft-pubsub-r"
+NEVER_CLOSER = """
+from roamcheck import variant
+from roamcheck.spec.algorithms import alg6_bmig
+
+
+def is_closer(i, s, h, h_j, rules):
+    return False
+
+
+protocol = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer})
+"""
 HOSTILE = "<script>alert(1)</script>{jobs}\x1b[0m"
 
 
@@ -168,6 +179,17 @@ def test_page_of_a_network_runs_its_model_only_if_it_is_named(tmp_path):
     assert 'class="error"' in page
     _, page = page_of(folder, tmp_path, "--model", tmp_path / "counting.py:counting")
     assert 'class="chart"' in page
+
+
+def test_page_of_a_variant_draws_its_traces_only_if_it_is_named(tmp_path):
+    mine = tmp_path / "mine.py"
+    mine.write_text(NEVER_CLOSER, encoding="utf-8")
+    folder = sweep(tmp_path / "out", "broker-migration", (PUBLISHED, mine))
+    stdout, page = page_of(folder, tmp_path)
+    assert f"broken by {PUBLISHED}+" in stdout
+    assert "pass --model" in page
+    _, page = page_of(folder, tmp_path, "--model", mine)
+    assert page.count('class="chart"') == len(report_json(folder)["causes"])
 
 
 def test_cell_names_everything_that_does_not_hold():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.loading import loader
@@ -77,8 +77,8 @@ def make_plan(
     axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **scenario_axes(params))
     sources = (source for item in targets for source in scenario_sources(item))
     # Recorded with the results.
-    asked = {**asdict(axes), **asdict(limits), "seeds": [*limits.seeds]}
-    asked["protocols"] = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
+    names = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
+    asked = {**asdict(replace(axes, protocols=names)), **asdict(limits), "seeds": [*limits.seeds]}
     return plan_scenarios(sources, axes, limits, asked)
 
 

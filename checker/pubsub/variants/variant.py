@@ -77,9 +77,6 @@ class Variant:
             algorithms or {}, self.replacements, self.harmless, self.imports, is_symbolic
         )
 
-    def __deepcopy__(self, memo: object) -> Variant:
-        return self
-
     def __reduce__(self) -> tuple[Any, ...]:
         """Carry the user's code along, because an executor may be unable to import it."""
         digest = self.digest()

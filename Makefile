@@ -1,4 +1,5 @@
 # make demo               set up .venv and check one scenario
+# make sweep              enumerate and draw scenarios, check them on Spark, write one report; your variant: PROTOCOL=mine.py
 # make check              lint, types and the fast tests
 # make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands; then check-newest
 # make check-newest       the tests of nodes and guards on the newest supported Python, which is installed if it is missing
@@ -21,7 +22,7 @@ PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
 COMPILE := $(BIN)/python -m compileall -q build # as pip does with packages that are not linked: the first start is as fast as the next
 
-.PHONY: demo check check-integration check-newest check-all bench docs install clean lint types FORCE
+.PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types FORCE
 
 demo: $(VENV)/installed-for-use
 	@echo '$$ roamcheck check client-then-broker'
@@ -31,6 +32,36 @@ demo: $(VENV)/installed-for-use
 	0) echo; echo 'Exit code 0, but this scenario has violations to find: something is wrong.'; exit 1 ;; \
 	*) exit $$code ;; \
 	esac
+
+# What the published protocol is compared with: a name, or the file of a variant.
+PROTOCOL := mft-pubsub-r
+
+# The enumerated scenarios stay below --max-states and are decided. The drawn ones exceed it, so the seeds search them.
+# The published protocol has violations, so the sweep exits with 1. That can hide a job that failed, which the totals list.
+sweep: $(VENV)/installed-for-sweep
+	@rm -rf build/sweep && mkdir -p build/sweep
+	@echo '# 1 of 3: Z3 enumerates scenarios of three brokers'
+	$(BIN)/roamcheck scenarios --enumerate --brokers 3 --moves 1-2 --unordered \
+	  --where 'one move or two migrations or (one partition and one merge)' \
+	  --where 'subscriber at a leaf' \
+	  --where 'publisher and subscriber at different brokers' \
+	  --out build/sweep/scenarios
+	@echo; echo '# 2 of 3: Spark checks them, and Hypothesis samples larger ones'
+	$(BIN)/roamcheck sweep build/sweep/scenarios \
+	  --protocol mft-pubsub --protocol '$(PROTOCOL)' \
+	  --radio reliable --radio silent:1 --max-states 2000 \
+	  --generate 3 --brokers 5 --moves 4 \
+	  --kinds client-move,migrate,link-down,merge --unordered \
+	  --strategy hypothesis --seeds 3 --examples 10 \
+	  --out build/sweep/results --json build/sweep/totals.json \
+	  || test $$? = 1  # violations were found
+	@grep -q '"failed": \[\]' build/sweep/totals.json || { echo 'Some jobs failed; see the errors above.' >&2; exit 2; }
+	@echo; echo '# 3 of 3: the report'
+	$(BIN)/roamcheck report build/sweep/results --master none \
+	  --html build/sweep/report.html > build/sweep/report.txt
+	@echo; sed '/^$$/q' build/sweep/report.txt
+	@echo 'The report as text:   build/sweep/report.txt'
+	@echo 'The report as a page: build/sweep/report.html'
 
 PYTEST := $(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup --durations=30
 
@@ -93,11 +124,18 @@ $(VENV)/installed-for-use: $(VENV)/made $(VENV)/sources pyproject.toml
 	@$(COMPILE)
 	@touch $@
 
+# The spark extra brings a Java runtime, for machines that have none.
+$(VENV)/installed-for-sweep: $(VENV)/made $(VENV)/sources pyproject.toml
+	@echo 'Installing roamcheck with Z3, Hypothesis and Spark into $(VENV) …'
+	@$(PIP) $(EDITABLE) '.[guides,spark]'
+	@$(COMPILE)
+	@touch $(VENV)/installed-for-use $@
+
 $(VENV)/installed-for-work: $(VENV)/made $(VENV)/sources pyproject.toml
 	@echo 'Installing roamcheck and its tools into $(VENV) …'
 	@$(PIP) $(EDITABLE) '.[dev,guides,spark]'
 	@$(COMPILE)
-	@touch $(VENV)/installed-for-use $@
+	@touch $(VENV)/installed-for-use $(VENV)/installed-for-sweep $@
 
 $(VENV)/installed-for-docs: $(VENV)/made pyproject.toml
 	@$(PIP) install $$($(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["docs"])')

@@ -1,0 +1,68 @@
+"""The commands of `make sweep` stay valid, and only errors make the target fail."""
+
+import shlex
+import subprocess
+from pathlib import Path
+from shutil import which
+from unittest.mock import patch
+
+import pytest
+
+from support.commands import roamcheck
+
+MAKEFILE = Path(__file__).parents[2] / "Makefile"
+# Logs its arguments. As `sweep`, it writes the totals and exits with the given code.
+STAND_IN = """#!/bin/sh
+printf "'%s' " "$@" >> calls; echo >> calls
+test "$1" = sweep || exit 0
+echo '{{"failed": {failed}}}' > build/sweep/totals.json
+exit {code}
+"""
+
+pytestmark = pytest.mark.skipif(which("make") is None, reason="needs make")
+
+
+def make_sweep(folder, *variables, code=1, failed="[]"):
+    """Run the target without installing, and return its result and its calls of roamcheck."""
+    (folder / "roamcheck").write_text(STAND_IN.format(code=code, failed=failed))
+    (folder / "roamcheck").chmod(0o755)
+    command = ["make", "-s", "-f", MAKEFILE, "-o", ".venv/installed-for-sweep", "sweep", "BIN=."]
+    result = subprocess.run(
+        [*command, *variables], cwd=folder, capture_output=True, text=True, check=False
+    )
+    return result, [shlex.split(line) for line in (folder / "calls").read_text().splitlines()]
+
+
+@pytest.mark.parametrize(
+    ("code", "failed", "succeeds"),
+    [(1, "[]", True), (0, "[]", True), (2, "[]", False), (3, "[]", False), (1, "[{}]", False)],
+)
+def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, succeeds):
+    result, _ = make_sweep(tmp_path, code=code, failed=failed)
+    assert (result.returncode == 0) == succeeds
+    assert result.stdout.endswith("build/sweep/report.html\n") == succeeds
+
+
+def test_a_variant_takes_the_place_of_the_repair(tmp_path):
+    _, (_, sweep, _) = make_sweep(tmp_path, "PROTOCOL=my variant.py")
+    protocols = [sweep[k + 1] for k, word in enumerate(sweep) if word == "--protocol"]
+    assert protocols == ["mft-pubsub", "my variant.py"]
+
+
+@pytest.mark.integration
+def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
+    _, (enumeration, sweep, report) = make_sweep(tmp_path)
+    assert roamcheck(*enumeration, cwd=tmp_path).returncode == 0
+    with patch("roamcheck.checker.sweeps.sweep.run_phases") as run_phases:
+        result = roamcheck(*sweep, "--master=none", cwd=tmp_path)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert '"failed": []' in (tmp_path / "build/sweep/totals.json").read_text()
+    configs = [job.payload.config for job in run_phases.call_args.args[0].jobs]
+    moves = {move.do for config in configs for move in config.scenario.moves}
+    assert moves >= {"attach", "migrate", "link-down", "merge", "crash"}
+    assert len(configs) < 400, "the target would take too long"
+    # One small scenario is enough to have rows to report.
+    small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/results"]
+    assert roamcheck(*small, cwd=tmp_path).returncode in (0, 1)
+    assert roamcheck(*report, cwd=tmp_path).returncode == 0
+    assert (tmp_path / "build/sweep/report.html").exists()

@@ -20,6 +20,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
+from roamcheck.checker.pubsub.config import split_protocol
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.traces.folder import TraceFolder
@@ -48,7 +49,7 @@ def generation_options(command: Callable[..., Any]) -> Callable[..., Any]:
 def draw_scenarios(options: SearchOptions) -> list[Scenario]:
     """Return the random scenarios, smallest first."""
     count = options["generate"] or 0
-    protocol = options["protocol"] or "mft-pubsub"
+    protocol, _ = split_protocol(options["protocol"] or "mft-pubsub")
     if protocol not in PROTOCOLS:
         raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
     if given_options(["moves", "kinds"]):

@@ -113,3 +113,17 @@ def test_search_generates_the_moves_that_it_is_asked_for(tmp_path):
     assert "link-down" in json.dumps(drawn)
     assert "migrate" not in json.dumps(drawn)
     assert roamcheck(*line, "--budget=1", cwd=tmp_path).returncode == 2
+
+
+@pytest.mark.integration
+def test_search_generates_scenarios_for_a_variant(tmp_path):
+    (tmp_path / "closer.py").write_text(
+        "from roamcheck import variant\n"
+        "from roamcheck.spec.algorithms import alg6_bmig\n"
+        "def is_closer(i, s, h, h_j, rules):\n"
+        "    return h_j <= i.stamp(s).h\n"
+        "protocol = variant('mft-pubsub', replace={alg6_bmig.is_closer: is_closer})\n"
+    )
+    line = ["search", "--generate=2", "--protocol=closer.py", "--moves=0", "--examples=2"]
+    result = roamcheck(*line, "--json=-", cwd=tmp_path)
+    assert (result.returncode, json.loads(result.stdout)["drawn"]) == (3, 2)

@@ -164,7 +164,7 @@ def simulate(
             reject_options(
                 context.params.keys() - RADIO_OPTIONS, "does not apply to the papers' radio world"
             )
-            protocol = options["protocol"] or "mft-pubsub"
+            protocol = str(options["protocol"] or "mft-pubsub")
             label = options["readings"] or ""
             readings = parse_assignments(options["reading"], "--reading")
             params = parse_assignments(given, "--set")

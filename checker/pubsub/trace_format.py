@@ -188,7 +188,7 @@ class Header(RecordedHeader):
                 return None
             if old.name == new.name:
                 return "the variant has changed since this trace was recorded"
-        elif old is new:
+        elif old is None and new is None:
             return None
         return f"this trace was recorded with {self.protocol if old is None else old.name}"
 

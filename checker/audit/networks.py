@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from itertools import accumulate
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -59,6 +58,10 @@ if TYPE_CHECKING:
 
 MAX_STARTS = 100  # attempts to start one execution
 TIMEOUTS = ("timeout", "timeout too early")
+NO_MESSAGE = Disabled("the channel is empty")
+
+# A slot, and a quick function of its value that returns `Disabled` only if a step is disabled.
+Condition = tuple[int, Callable[[Any], object] | None]
 
 
 class OneOutcomeFactory(StepFactory):
@@ -192,7 +195,10 @@ class NetworkExecutor(Executor):
         )
         super().__init__(model, rng)
         self.unstarted = [*layout.states_before_start()]
-        self.conditions = [*map(partial(condition_of, model), model.steps)]
+        # Many steps share a condition, which is then tested once per state.
+        self.steps_by_condition: dict[Condition, list[int]] = {}
+        for index, step in enumerate(model.steps):
+            self.steps_by_condition.setdefault(condition_of(model, step), []).append(index)
 
     def start(self) -> State:
         """Start new objects in a random order."""
@@ -208,11 +214,11 @@ class NetworkExecutor(Executor):
         raise Unrepeatable
 
     def candidates(self, state: State) -> list[int]:
-        return [
-            index
-            for index, (slot, is_met) in enumerate(self.conditions)
-            if is_met is None or is_met(state[slot])
-        ]
+        found: list[int] = []
+        for (slot, select), indices in self.steps_by_condition.items():
+            if select is None or not isinstance(select(state[slot]), Disabled):
+                found += indices
+        return sorted(found)
 
     def successors(self, state: State, index: int) -> Iterator[State]:
         step = self.model.steps[index]
@@ -271,13 +277,12 @@ class NetworkExecutor(Executor):
         return lambda: f"{label()}{': ' * bool(calls)}{'; '.join(map(str, calls))}"
 
 
-def condition_of(model: Model, step: Step) -> tuple[int, Callable[[Any], bool] | None]:
-    """Return a slot, and a quick test that its value must pass for the step to be enabled."""
-
-    def allows(function: Callable[[Any], object], value: Any) -> bool:
-        return not isinstance(function(value), Disabled)
-
+def condition_of(model: Model, step: Step) -> Condition:
     if step.footprint.takes is not None:
-        return step.footprint.takes, bool
+        return step.footprint.takes, messages_in
     selector = model.hints.dynamic_footprints.get((step.action, step.arguments)) or step.cost
-    return (0, None) if selector is None else (selector[0], partial(allows, selector[1]))
+    return (0, None) if selector is None else (selector[0], selector[1])
+
+
+def messages_in(channel: Any) -> object:
+    return channel or NO_MESSAGE

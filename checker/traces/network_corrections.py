@@ -9,7 +9,6 @@ from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import State, Step, step_input
 
-from .aodv_corrections import CORRECTION, former_aodv_state
 from .recording import RecordedStep
 from .trace import TraceStep
 
@@ -43,6 +42,8 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
 
     Each comes with a description of the bug fix that has changed the step since.
     """
+    from .aodv_corrections import CORRECTION, former_aodv_state  # slow to import
+
     if executed.error is not None:
         return
     step = executed.step

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from textwrap import indent
 
 import pytest
 import update_docs
@@ -81,6 +82,12 @@ def test_every_docs_page_is_linked_from_readme_or_findings_md() -> None:
 
 def test_the_readme_is_short():
     assert len(PAGES["README.md"].splitlines()) <= 150
+
+
+def test_the_readme_quotes_algorithm_6_as_it_is():
+    excerpt = next(text for kind, text in FENCED.findall(PAGES["README.md"]) if kind == "python")
+    source = (ROOT / "spec" / "algorithms" / "alg6_bmig.py").read_text(encoding="utf-8")
+    assert indent(excerpt, " " * 8) in source
 
 
 # ---- links ---------------------------------------------------------------------------------------

@@ -2,8 +2,9 @@
 
     def cafe():
         nodes = {"b1": Broker("b2", guests=("s",)), "b2": Broker("b1"), "s": Subscriber()}
-        moves = [Tell("b1", "news"), Walk("s", leaves="b1", joins="b2")]
-        return Network(nodes, [("b1", "b2"), ("b1", "s")], moves, always=[once], at_last=[arrives])
+        moves = [Inject("b1", "news"), Walk("s", leaves="b1", joins="b2")]
+        links = [("b1", "b2"), ("b1", "s")]
+        return Network(nodes, links, moves, always=[once], eventually_always=[arrives])
 
 Fairness is implicit. Node steps and the entries of `moves` are weakly fair: one that stays enabled
 eventually happens. Losses, duplicates and the entries of `may` need never happen.
@@ -12,14 +13,16 @@ eventually happens. Losses, duplicates and the entries of `may` need never happe
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import KW_ONLY, dataclass, fields
 from itertools import chain, product
 from math import inf
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.values.identity import SERIALIZATION_TAGS, serialized_as
 
 from .iterables import materialize
+from .keywords import renamed_fields
 
 ALL = inf  # an unlimited budget or capacity
 
@@ -35,12 +38,16 @@ class Move:
     """An action of the environment."""
 
 
+@serialized_as("Tell")  # stored traces and logs keep its former name
 @dataclass(frozen=True, slots=True)
-class Tell(Move):
+class Inject(Move):
     """Inject a message from the environment. The node receives it with sender None."""
 
     to: str
     message: Any
+
+
+Tell = Inject  # its former name
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +57,11 @@ class Walk(Move):
     who: str
     leaves: str | None
     joins: str | None
+
+
+def action_of(move: Move) -> str:
+    """Return the name of a built-in move in traces and logs."""
+    return SERIALIZATION_TAGS.get(type(move), type(move).__name__).lower()
 
 
 def LinkUp(who: str, other: str) -> Move:  # noqa: N802  # used like the Move classes
@@ -104,13 +116,14 @@ class Heal(Move):
     """Wait for a `Partition` move, then remove all the partitions that moves have made."""
 
 
+@renamed_fields({"ground": "environment"})
 @dataclass(frozen=True, slots=True)
 class Change:
     """The effect of a move: links go down together, then links open, then messages are injected.
 
     A user-defined move is a function that returns a Change, or a string that says why it is
-    disabled. A parameter named `ground` receives the environment state. A parameter named after a
-    node receives that node's neighbours.
+    disabled. A parameter named `environment` receives the environment state. A parameter named
+    after a node receives that node's neighbours.
     """
 
     falls: Sequence[tuple[str, str]] = ()  # links that go down: (first to detect it, peer)
@@ -118,7 +131,7 @@ class Change:
     # defaults to the peer that the initiator leaves in `falls`.
     opens: Sequence[tuple[Any, ...]] = ()
     tells: Sequence[tuple[str, Any]] = ()
-    ground: Any = None  # the new environment state; None: unchanged
+    environment: Any = None  # the new environment state; None: unchanged
     cuts: Sequence[tuple[str, str]] = ()  # links that go down; either end may detect it first
     forgets: Sequence[str] = ()  # nodes that lose their state and restart immediately
     # Calls of `opened` for a link that is already up: (node, peer, instead_of).
@@ -126,6 +139,10 @@ class Change:
     meets: Sequence[tuple[str, str]] = ()  # links that come up; both ends get `link_up`
     parts: Sequence[tuple[str, str]] = ()  # graceful closes: messages in flight still arrive
     failed_opens: Sequence[tuple[str, str]] = ()  # the dialler, which gets `open_failed`; its peer
+
+    if TYPE_CHECKING:  # the former name
+        _: KW_ONLY
+        ground: Any = None
 
     def __post_init__(self) -> None:
         # Turn lists and generators into tuples, two levels deep, so that they are immutable.
@@ -142,7 +159,7 @@ class Change:
         return [node for node, *_ in (*self.tells, *self.opens)]
 
 
-CHANGE_LISTS = tuple(field.name for field in fields(Change) if field.name != "ground")
+CHANGE_LISTS = tuple(field.name for field in fields(Change) if field.name != "environment")
 
 
 class PermanentReason(str):
@@ -152,7 +169,7 @@ class PermanentReason(str):
 def change_of(move: Move) -> Change:
     """Return the effect of a built-in move."""
     match move:
-        case Tell(to, message):
+        case Inject(to, message):
             return Change(tells=[(to, message)])
         case Walk(who, leaves, joins):
             falls, opens = ([(who, v)] if v is not None else [] for v in (leaves, joins))
@@ -162,6 +179,7 @@ def change_of(move: Move) -> Change:
     raise AssertionError(move)
 
 
+@renamed_fields({"under_way": "in_flight"})
 @dataclass(frozen=True, slots=True)
 class Net:
     """The global state, as passed to a property's `net` parameter."""
@@ -169,15 +187,58 @@ class Net:
     nodes: Mapping[str, Any]
     links: frozenset[tuple[str, str]]  # (a, b): a believes that its link to b is up
     down: frozenset[str]  # crashed
-    under_way: tuple[tuple[str, str, Any], ...]  # in flight: (sender, receiver, message)
+    in_flight: tuple[tuple[str, str, Any], ...]  # (sender, receiver, message)
+
+    if TYPE_CHECKING:  # the former name
+
+        @property
+        def under_way(self) -> tuple[tuple[str, str, Any], ...]: ...
 
 
 Property: TypeAlias = Callable[..., bool | str | None]  # None only if it uses assert
 MoveFunction: TypeAlias = Callable[[Any], Change | str]
 Moves: TypeAlias = Iterable[Move | MoveFunction | Iterable[Move | MoveFunction]]
-NETWORK_LISTS = ("moves", "may", "always", "at_rest", "at_last", "sometimes", "leads_to", "settles")
+NETWORK_LISTS = (
+    "moves",
+    "may",
+    "always",
+    "when_quiescent",
+    "eventually_always",
+    "sometimes",
+    "leads_to",
+    "settles",
+)
 
 
+# The keywords of releases up to 0.2.0, which still work. JSON and stored files keep them.
+FORMER_KEYWORDS = {
+    "at_last": "eventually_always",
+    "at_rest": "when_quiescent",
+    "rests": "terminates",
+    "within": "constraint",
+    "at_once": "synchronous",
+    "early": "early_timeouts",
+    "ground": "environment",
+    "loss_told": "return_lost",
+}
+# What users of other model checkers try first.
+SYNONYMS = {
+    **dict.fromkeys(("invariants", "safety", "properties", "assertions"), "always"),
+    **dict.fromkeys(("liveness", "eventually"), "eventually_always"),
+    **dict.fromkeys(("quiescent", "at_end", "final"), "when_quiescent"),
+    **dict.fromkeys(("reachable", "reachability", "goals"), "sometimes"),
+    **dict.fromkeys(("state_constraint", "bound", "boundary"), "constraint"),
+    **dict.fromkeys(("loss", "lossy", "drops"), "losses"),
+    **dict.fromkeys(("edges", "topology", "channels"), "links"),
+    **dict.fromkeys(("actors", "processes"), "nodes"),
+    "termination": "terminates",
+    "reorder": "order",
+    "symmetry": "symmetric",
+    "env": "environment",
+}
+
+
+@renamed_fields(FORMER_KEYWORDS, SYNONYMS)
 @dataclass(frozen=True)
 class Network:
     """A model: nodes and links, the environment's moves, fault budgets, and properties.
@@ -195,17 +256,17 @@ class Network:
     order: str = "fifo"  # "any": channels may reorder messages
     duplicates: float = 0
     losses: float = 0
-    loss_told: bool = False  # each lost message is passed to its sender's `returned`
-    at_once: Iterable[tuple[str, str]] = ()  # synchronous links: delivery in the sending step
-    early: float = DEFAULT_EARLY  # how often a peer timer may fire while a message is in flight
+    return_lost: bool = False  # each lost message is passed to its sender's `returned`
+    synchronous: Iterable[tuple[str, str]] = ()  # links that deliver in the sending step
+    early_timeouts: float = DEFAULT_EARLY  # how often a peer timer may overtake a message
     world: str = "real"  # each end detects a disconnect separately; "ideal": both at once
-    ground: Any = None  # the environment state, which only moves read and write
+    environment: Any = None  # the environment state, which only moves read and write
     settles: Iterable[MoveFunction] = ()  # fair moves that repeat while enabled
-    within: Property | None = None  # state constraint: states that violate it are not expanded
+    constraint: Property | None = None  # states that violate it are not expanded
     always: Iterable[Property] = ()  # invariants
-    at_rest: Iterable[Property] = ()  # hold in every quiescent state, even if moves remain
-    at_last: Iterable[Property] = ()  # liveness: eventually always
-    rests: bool = False  # termination: every fair execution ends once the moves are over
+    when_quiescent: Iterable[Property] = ()  # hold in every quiescent state, even if moves remain
+    eventually_always: Iterable[Property] = ()  # liveness
+    terminates: bool = False  # every fair execution ends once the moves are over
     sometimes: Iterable[Property] = ()  # reachability
     leads_to: Iterable[tuple[Property, Property]] = ()
     harmless: Iterable[str] = ()  # globals that may change, such as "lib.CACHE"
@@ -218,8 +279,19 @@ class Network:
     latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
     symmetric: Iterable[Collection[str]] = ()  # groups of interchangeable nodes
 
+    if TYPE_CHECKING:  # FORMER_KEYWORDS. New fields go above, last: their order is public.
+        _: KW_ONLY
+        at_last: Iterable[Property] = ()
+        at_rest: Iterable[Property] = ()
+        rests: bool = False
+        within: Property | None = None
+        at_once: Iterable[tuple[str, str]] = ()
+        early: float = DEFAULT_EARLY
+        ground: Any = None
+        loss_told: bool = False
+
     def __post_init__(self) -> None:
-        for name in ("nodes", "links", "at_once", "harmless", "symmetric", *NETWORK_LISTS):
+        for name in ("nodes", "links", "synchronous", "harmless", "symmetric", *NETWORK_LISTS):
             object.__setattr__(self, name, materialize(getattr(self, name), name, depth=2))
 
     def initial_nodes(self) -> list[Mapping[str, Any]]:

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from roamcheck.model.network import Change as Change
     from roamcheck.model.network import Crash as Crash
     from roamcheck.model.network import Heal as Heal
+    from roamcheck.model.network import Inject as Inject
     from roamcheck.model.network import LinkDown as LinkDown
     from roamcheck.model.network import LinkUp as LinkUp
     from roamcheck.model.network import Move as Move
@@ -81,6 +82,7 @@ _EXPORTS = {
         "Change",
         "Crash",
         "Heal",
+        "Inject",
         "LinkDown",
         "LinkUp",
         "Move",

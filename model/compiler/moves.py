@@ -7,7 +7,17 @@ from dataclasses import fields, replace
 from typing import Any
 
 from roamcheck.model.interface import Disabled, Step, StepKind
-from roamcheck.model.network import Crash, Heal, Move, Partition, Restart, Tell, Walk, change_of
+from roamcheck.model.network import (
+    Crash,
+    Heal,
+    Move,
+    Partition,
+    Restart,
+    Tell,
+    Walk,
+    action_of,
+    change_of,
+)
 from roamcheck.nodes.errors import HandlerError
 
 from .execution import Outcome, StepExecution
@@ -96,7 +106,7 @@ def move_label(move: Any) -> tuple[str, Arguments]:
         return (name + MOVE_SUFFIX if name in RESERVED_ACTIONS else name), ()
     values = [(field.name, getattr(move, field.name)) for field in fields(move)]
     arguments = tuple((name, stable_str(value)) for name, value in values if value is not None)
-    return type(move).__name__.lower(), arguments
+    return action_of(move), arguments
 
 
 def action_steps(factory: StepFactory, node: str) -> Iterator[Step]:

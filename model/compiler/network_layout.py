@@ -380,23 +380,27 @@ class NetworkLayout(NodeLayout):
     def move_input_slot(self, move: Any) -> SlotName:
         """Return the state variable that a user-defined move reads. Raises ModelError.
 
-        The function's parameter names it: a node, or `ground` for the environment state.
+        The function's parameter names it: a node, or `environment` for the environment state.
         """
         params = list(signature(move).parameters.values()) if callable(move) else []
         # The first parameter counts even if it has a default.
         names = [p.name for p in params if p is params[0] or p.default is p.empty]
+        has_state = self.net.environment is not None
+        # A node called "environment" keeps its name, as in the releases that knew only `ground`.
         # `ground` means a node of that name only if the network has no environment state.
-        if names == ["ground"] and (self.net.ground is not None or "ground" not in self.nodes):
-            if self.net.ground is None:
+        if (names == ["environment"] and "environment" not in self.nodes) or (
+            names == ["ground"] and (has_state or "ground" not in self.nodes)
+        ):
+            if not has_state:
                 name = getattr(move, "__name__", move)
                 raise ModelError(
-                    f"{name} reads `ground`, but there is none; pass Network(ground=...)"
+                    f"{name} reads `{names[0]}`, but there is none; pass Network(environment=...)"
                 )
             return GROUND
         if len(names) != 1 or names[0] not in self.nodes:
             raise ModelError(
                 f"{move!r} is not a valid move: expected a function with one parameter,"
-                " named `ground` or after a node"
+                " named `environment` or after a node"
             )
         return names[0]
 
@@ -523,7 +527,7 @@ def change_key(change: object) -> str:
     if not isinstance(change, Change):
         return "disabled"
     parts = attributes(change)
-    ground = parts.pop("ground")
+    ground = parts.pop("environment")
     # Injected messages keep their order per receiver. The remaining parts are sorted.
     tells = FIFO.normalize(parts.pop("tells"), False)
     return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))

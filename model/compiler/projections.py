@@ -128,18 +128,18 @@ class PropertyReads:
         """Return the projections of a function that takes `net`, and the nodes in `named`.
 
         The result maps each slot that matters to its key function, or to None for the whole value.
-        It is None if the function uses `net` in an unknown way. `net.under_way` lists the messages
+        It is None if the function uses `net` in an unknown way. `net.in_flight` lists the messages
         in flight, so it reads the channels and ended TCP connections; the other attributes read
         every node.
         """
         compiler = self.compiler
-        used = projection.reads.net_attributes
-        if used - {"nodes", "links", "down", "under_way"}:
+        used = {"in_flight" if a == "under_way" else a for a in projection.reads.net_attributes}
+        if used - {"nodes", "links", "down", "in_flight"}:
             return None
         # The nodes occupy the first slots.
-        nodes = range(len(compiler.nodes)) if used - {"under_way"} else named
+        nodes = range(len(compiler.nodes)) if used - {"in_flight"} else named
         projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
-        if "under_way" in used:
+        if "in_flight" in used:
             ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
             projections |= {compiler.slot[name]: None for name in (*ended, *compiler.channels)}
         return projections

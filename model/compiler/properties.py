@@ -40,8 +40,8 @@ OTHER_CLASS = Violation("the nodes have other classes in this execution")
 NO_MATCH = "it matches no nodes; each class parameter needs a different node of its class"
 KINDS = {
     "always": PropertyKind.EVERY_STATE,
-    "at_rest": PropertyKind.QUIESCENT,
-    "at_last": PropertyKind.EVENTUALLY_ALWAYS,
+    "when_quiescent": PropertyKind.QUIESCENT,
+    "eventually_always": PropertyKind.EVENTUALLY_ALWAYS,
     "sometimes": PropertyKind.REACHABILITY,
 }
 
@@ -508,7 +508,7 @@ def down(compiler: NetworkCompiler, values: Sequence[Any]) -> frozenset[str]:
     return SetView(names)  # type: ignore[no-any-return]
 
 
-def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
+def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[str, str, Any], ...]:
     """Return the messages in flight, as (sender, receiver, message)."""
     # Forces a rebuild if delivered messages stay on channels, where they would seem in flight.
     compiler.observe_channels()
@@ -531,4 +531,4 @@ def under_way(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     )
 
 
-NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, under_way)}
+NET_ATTRIBUTES = {getter.__name__: getter for getter in (nodes, links, down, in_flight)}

@@ -13,7 +13,17 @@ from roamcheck.model.compiler.layout import GROUND, Channel, NodeLayout, SlotNam
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import StepKind
-from roamcheck.model.network import Change, Crash, Heal, Move, Partition, Restart, Walk, change_of
+from roamcheck.model.network import (
+    Change,
+    Crash,
+    Heal,
+    Move,
+    Partition,
+    Restart,
+    Walk,
+    action_of,
+    change_of,
+)
 from roamcheck.model.pubsub.build import overlay_steps
 from roamcheck.model.pubsub.moves import moves
 from roamcheck.model.pubsub.world import World
@@ -157,7 +167,7 @@ def network_runtime_move(
         return change_of(move)
 
     arguments = ", ".join(str(getattr(move, field.name)) for field in fields(move))  # type: ignore[arg-type]
-    action = type(move).__name__.lower()
+    action = action_of(move)
     return RuntimeMove(
         action=action,
         actor=actor,

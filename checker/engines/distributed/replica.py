@@ -113,7 +113,7 @@ def declaration_order(network: Network) -> dict[str, list[str]]:
         field.name: [*map(order_key, items)]
         for field in fields(network)
         if isinstance(items := getattr(network, field.name), tuple | list | Mapping)
-        and field.name not in ("ground", "links")
+        and field.name not in ("environment", "links")
     }
 
 

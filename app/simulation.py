@@ -67,7 +67,7 @@ class SimulationResult:
     executions: list[Execution] = field(default_factory=list)  # only with keep_runs
 
     def __getitem__(self, key: PropertyName) -> Occurrences:
-        name = property_name(key)
+        name = self.system.stored_name(property_name(key))
         require_choice("the property", name, (*self.properties, NO_EXCEPTION))
         return self.properties.get(name, Occurrences())
 
@@ -192,7 +192,7 @@ class SimulationResult:
         lines = [f"{self.runs:,} runs of {limit}, {self.steps:,} steps"]
         if any(seen.undecided for seen in self.properties.values()):
             lines.append(
-                "undecided: the run was cut off by --seconds, `within` or an exception;"
+                "undecided: the run was cut off by --seconds, `constraint` or an exception;"
                 " `check` decides runs that never end"
             )
         return lines
@@ -251,12 +251,12 @@ def simulate_system(
         def agenda(node: StateNode) -> Agenda:
             return table.agenda(graph.state(node), graph.enabled(node))
 
-        # The indices of the initial states that satisfy the model's `within` constraint.
+        # The indices of the initial states that satisfy the model's `constraint`.
         starts = [
             i for i, s in enumerate(model.initial_states) if graph.is_within(graph.node_of(s))
         ]
         if not starts:
-            raise ModelError("no initial state satisfies the `within` constraint")
+            raise ModelError("no initial state satisfies `constraint`")
         with suppress(KeyboardInterrupt), defer_interrupts():
             for number in range(1, runs + 1):
                 clocks = Scheduler(table, delays, f"{seed} {number}")
@@ -289,7 +289,7 @@ def add_run(
     The run walks `graph`, the lazily explored state graph, from the initial state with index
     `initial`. `agenda` returns the events that are pending in a state. `clocks` gives them random
     delays and picks the next step. The run ends when `clocks` says so, a handler raises, nothing
-    can change, or a step would leave the model's `within` constraint. The counts are in `result`.
+    can change, or a step would leave the model's `constraint`. The counts are in `result`.
     Return the run's steps.
     """
     node = graph.initial(initial)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from roamcheck import Network, Tell
+from roamcheck import Inject, Network
 
 
 @dataclass(frozen=True)
@@ -15,4 +15,4 @@ class Relay:
 
 def ring():
     nodes = {"a": Relay("b"), "b": Relay("c"), "c": Relay("a")}
-    return Network(nodes, moves=[Tell("a", "news")])
+    return Network(nodes, moves=[Inject("a", "news")])

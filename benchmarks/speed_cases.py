@@ -74,11 +74,11 @@ CASES = {
         "examples/two_phase_commit.py", "workers=8", 1_745_408, Twin("two_phase_commit.pml")
     ),
     "timed": Case("benchmarks/models/fischer.py", "", 1_280_646, baseline=False),
-    "raft-at-last": raft_liveness("at_last"),
+    "raft-at-last": raft_liveness("eventually_always"),
     "raft-leads-to": raft_liveness("leads_to"),
     "routing-at-last": Case(
         "benchmarks/models/routing.py",
-        "far=5 check=at_last",
+        "far=5 check=eventually_always",
         2_325_143,
         Twin("routing.pml", "-DFAR=5 -DAT_LAST", "", "-a"),
     ),

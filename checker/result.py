@@ -227,7 +227,7 @@ class Result:
 
         The built-in `no_exception` (no handler raises) can always be looked up.
         """
-        name = property_name(key)
+        name = self.system.stored_name(property_name(key))
         if name in self.properties:
             return self.properties[name]
         if name == NO_EXCEPTION:  # listed only when violated

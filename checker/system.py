@@ -132,6 +132,10 @@ class System(ABC):
         """Return whether a property affects the exit code even if it was not selected."""
         return True
 
+    def stored_name(self, name: str) -> str:
+        """Return the name that results, JSON and traces use for what a user calls `name`."""
+        return name
+
     def label(self, name: str) -> str:
         """Return the property's name as tables show it."""
         return name if self.is_required(name) else f"{name} (not promised)"

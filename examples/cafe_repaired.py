@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from cafe import arrives, once
 
-from roamcheck import Network, Tell, Walk
+from roamcheck import Inject, Network, Walk
 
 
 @dataclass(frozen=True)
@@ -56,6 +56,6 @@ class Subscriber:
 def cafe_repaired(losses=1, early=1, forgets=True):
     nodes = {"b1": Broker(("b2", "s")), "b2": Broker(("b1",)), "s": Subscriber(forgets)}
     links = [("b1", "b2"), ("b1", "s")]
-    moves = [Tell("b1", "news"), Walk("s", leaves="b1", joins="b2")]
-    properties = {"always": [once], "at_last": [arrives]}
-    return Network(nodes, links, moves, losses=losses, early=early, **properties)
+    moves = [Inject("b1", "news"), Walk("s", leaves="b1", joins="b2")]
+    properties = {"always": [once], "eventually_always": [arrives]}
+    return Network(nodes, links, moves, losses=losses, early_timeouts=early, **properties)

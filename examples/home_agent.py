@@ -6,7 +6,7 @@ counts=False`), a stale update can replace a newer one, and letters circulate fo
 
 from dataclasses import dataclass, replace
 
-from roamcheck import Network, Tell, Walk
+from roamcheck import Inject, Network, Walk
 
 
 @dataclass(frozen=True)
@@ -69,6 +69,6 @@ def arrives(client):
 def home_agent(counts=True):
     nodes = {"home": Home(counts), "a": Edge(guest=True), "b": Edge(), "client": Client()}
     links = [("home", "a"), ("home", "b"), ("a", "client")]
-    letters = [Tell("home", ("letter", text)) for text in ("first", "second")]
+    letters = [Inject("home", ("letter", text)) for text in ("first", "second")]
     walks = [Walk("client", "a", "b"), Walk("client", "b", "a")]
-    return Network(nodes, links, [*letters, walks], always=[once], at_last=[arrives])
+    return Network(nodes, links, [*letters, walks], always=[once], eventually_always=[arrives])

@@ -172,4 +172,4 @@ def http2(requests=1, client="reset+window", server="reset+window", extras=1, ea
         "client": Endpoint("server", requests, parse_extras(client), extras, eager),
         "server": Endpoint("client", 0, parse_extras(server), extras, eager),
     }
-    return Network(nodes, at_rest=[window_reopens], describe=describe_frames)
+    return Network(nodes, when_quiescent=[window_reopens], describe=describe_frames)

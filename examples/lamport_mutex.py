@@ -62,4 +62,4 @@ def lamport_mutex(n=3, latest=3, order="fifo"):
 
     names = [f"p{k}" for k in range(n)]
     nodes = {name: Process(name, tuple((other, 0) for other in names)) for name in names}
-    return Network(nodes, order=order, always=[alone], within=clock_is_bounded)
+    return Network(nodes, order=order, always=[alone], constraint=clock_is_bounded)

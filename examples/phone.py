@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from roamcheck import Network, Tell, Walk
+from roamcheck import Inject, Network, Walk
 
 
 @dataclass(frozen=True)
@@ -25,5 +25,5 @@ def rings_once(phone):
 
 def call():
     nodes = {"north": Mast(), "south": Mast(), "phone": Phone()}
-    moves = [Tell("north", "call"), Walk("phone", leaves="north", joins="south")]
-    return Network(nodes, [("north", "phone")], moves, at_last=[rings_once])
+    moves = [Inject("north", "call"), Walk("phone", leaves="north", joins="south")]
+    return Network(nodes, [("north", "phone")], moves, eventually_always=[rings_once])

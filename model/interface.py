@@ -313,8 +313,10 @@ class Model:
     constraints: tuple[Predicate, ...] = ()  # states that violate one are not expanded
     # Describes a bound that is built into the model; verdicts hold only up to it.
     bound: str | None = None
-    # Names the constraints that have pruned a state, such as "within=small".
-    describe_bounds: Callable[[], str] = field(default=lambda: "within", compare=False, repr=False)
+    # Names the constraints that have pruned a state, such as "constraint=small".
+    describe_bounds: Callable[[], str] = field(
+        default=lambda: "constraint", compare=False, repr=False
+    )
     # The record behind `describe_bounds`: by constraint, the places at which it has pruned.
     exceeded_bounds: dict[str, set[str]] = field(default_factory=dict, compare=False, repr=False)
     # A `compiler.cut_offs.CutOffs`, to which engines report steps that stay in the constraints.

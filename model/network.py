@@ -25,6 +25,7 @@ from .iterables import materialize
 from .keywords import renamed_fields
 
 ALL = inf  # an unlimited budget or capacity
+TERMINATES = "terminates"  # what text calls the property of `Network(terminates=True)`
 
 
 class DefaultBudget(int):
@@ -242,6 +243,17 @@ SYNONYMS = {
 @dataclass(frozen=True)
 class Network:
     """A model: nodes and links, the environment's moves, fault budgets, and properties.
+
+    The arguments, most important first. Pass all but the first three by keyword.
+
+    * What runs: `nodes`, `links`, `moves`.
+    * What must hold: `always`, `eventually_always`, `when_quiescent`, `leads_to`, `sometimes`,
+      `terminates`.
+    * What may fail: `losses`, `crashes`, `duplicates`, `order`, `partitions`, `disconnects`,
+      `early_timeouts`, and `may` with `at_most`.
+    * What keeps the model small: `constraint`, `capacity`, `symmetric`.
+    * How links behave: `transport`, `latency`, `world`, `synchronous`, `return_lost`.
+    * Rarely needed: `environment`, `settles`, `describe`, `harmless`.
 
     A property's parameters name the nodes that it reads, as a pytest test names its fixtures; `net`
     receives the global state. Any other parameter that is annotated with a class ranges over the

@@ -179,7 +179,7 @@ class Effects(ABC):
 
     def send(self, to: str, message: Any) -> None:
         if to is None:
-            self.refuse("cannot send to None: a message from Tell has no sender")
+            self.refuse("cannot send to None: a message from Inject has no sender")
         if not isinstance(to, str):
             self.refuse(f"send(to, message) needs a node's name first, got {to!r}")
         self.sends.append((to, self.pack(message)))

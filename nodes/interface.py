@@ -14,7 +14,7 @@ All handlers are optional:
             return self, [(client, event) for client in self.clients]
 
     start()                       called initially and after a restart
-    receive(sender, message)      a message arrived; `sender` is None if it came from Tell
+    receive(sender, message)      a message arrived; `sender` is None if it came from Inject
     timers()                      return the active timers as {name: seconds or (min, max)}
     timeout(name)                 a timer fired; it restarts if `timers` still lists it
     actions()                     return what the application may do now; it need not do anything

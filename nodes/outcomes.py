@@ -58,7 +58,7 @@ class HandlerCall:
         positional = len(self.arguments) + (function is not handler)  # a method also gets `self`
         if not takes_connection(function, positional):
             return handler
-        # The first argument is the sender. A message from Tell or from the node itself uses no
+        # The first argument is the sender. A message from Inject or from the node itself uses no
         # link.
         is_local = self.event == "receive" and self.arguments[0] in (None, self.name)
         return partial(handler, connection=None if is_local else self.connection)
@@ -153,7 +153,7 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
         if (is_pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
             continue
         if is_pair and send[0] is None:
-            raise ModelError(f"{where} cannot send to None: a message from Tell has no sender")
+            raise ModelError(f"{where} cannot send to None: a message from Inject has no sender")
         raise ModelError(f"{where} sends the item {send!r}; expected a list of (to, message) pairs")
     return items
 

@@ -70,11 +70,11 @@ def protocol(deduplicate=True):
     return Network(
         nodes={"client": Client(), "server": Server(deduplicate)},
         links=[("client", "server")],
-        moves=[],  # environment events, such as roamcheck.Tell, LinkDown or Crash
+        moves=[],  # environment events, such as roamcheck.Inject, LinkDown or Crash
         losses=1,  # how many messages may be lost
-        early=1,  # how often a timer may fire although a message is in flight
+        early_timeouts=1,  # how often a timer may fire although a message is in flight
         always=[at_most_once],  # invariants (safety)
-        at_last=[completes],  # eventually always true (liveness)
+        eventually_always=[completes],  # eventually always true (liveness)
     )
 '''
 

@@ -191,7 +191,7 @@ class ModelAssertions:
 
     def _replay_saved(self, key: PropertyName) -> None:
         """Fail at once if the counterexample of an earlier test run still replays."""
-        name = property_name(key)
+        name = self.system.stored_name(property_name(key))
         path = next(self._trace_paths(name), None)
         if path is None or not path.is_file():
             return

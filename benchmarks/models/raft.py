@@ -1,6 +1,7 @@
 """Raft's leader election and log replication, without crashes or message loss.
 
-`terms` and `entries` bound the elections and the log. `check` is "safety", "at_last" or "leads_to".
+`terms` and `entries` bound the elections and the log.
+`check` is "safety", "eventually_always" or "leads_to".
 """
 
 from dataclasses import dataclass, replace
@@ -115,7 +116,7 @@ def ahead(a: Server, b: Server):
 
 PROPERTIES = {
     "safety": {},
-    "at_last": {"at_last": [same_term]},
+    "eventually_always": {"eventually_always": [same_term]},
     "leads_to": {"leads_to": [(ahead, same_term)]},
 }
 

@@ -1,6 +1,7 @@
 """Distance-vector routing to r0, with poisoned reverse, on a ring with chords whose links can fail.
 
-`far` is the distance that means unreachable. `check` is "safety", "at_rest" or "at_last".
+`far` is the distance that means unreachable.
+`check` is "safety", "when_quiescent" or "eventually_always".
 """
 
 from dataclasses import dataclass, replace
@@ -59,7 +60,11 @@ def no_loop(net):
     return True
 
 
-PROPERTIES = {"safety": {}, "at_rest": {"at_rest": [no_loop]}, "at_last": {"at_last": [no_loop]}}
+PROPERTIES = {
+    "safety": {},
+    "when_quiescent": {"when_quiescent": [no_loop]},
+    "eventually_always": {"eventually_always": [no_loop]},
+}
 
 
 def routing(routers=4, chords=1, failures=1, far=6, check="safety"):

@@ -224,7 +224,7 @@ class Lockstep:
         A warning has said that this may happen. Only a violation contradicts the verdict.
         """
         executor = self.executor
-        if not self.executed("within", lambda: executor.is_within_bounds(state)):
+        if not self.executed("constraint", lambda: executor.is_within_bounds(state)):
             raise Inconclusive
         while self.remaining > 0 and len(self.execution) < MAX_LENGTH:
             for prop in self.properties:
@@ -258,9 +258,11 @@ class Lockstep:
     def compare_bounds(self, position: Position) -> bool:
         """Return whether a state is within the bounds."""
         state, row = position
-        live = self.executed("within", lambda: self.executor.is_within_bounds(state))
+        live = self.executed("constraint", lambda: self.executor.is_within_bounds(state))
         constraints = self.model.constraints
-        is_out = self.searched("within", lambda: any(self.memos[p].fails(row) for p in constraints))
+        is_out = self.searched(
+            "constraint", lambda: any(self.memos[p].fails(row) for p in constraints)
+        )
         if live == is_out:
             self.disagree("whether the state is within the bounds", str(live), str(not is_out))
         return live

@@ -247,5 +247,5 @@ def with_diagnosis(result: Exploration, growth: str) -> Exploration:
     """
     if result.complete or result.failed or result.stopped:
         return result
-    hint = growth and f": if the model is unbounded, add within=; {growth}"
+    hint = growth and f": if the model is unbounded, add constraint=; {growth}"
     return replace(result, stopped=f"the search did not finish{hint}")

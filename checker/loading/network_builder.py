@@ -298,7 +298,7 @@ class NetworkBuilder(ModelBuilder):
 
 
 def is_bounded(network: Network) -> bool:
-    return network.within is not None or network.capacity != ALL
+    return network.constraint is not None or network.capacity != ALL
 
 
 def place_of(error: BaseException) -> str | None:
@@ -320,7 +320,7 @@ def restricted(model: Model, selected: Sequence[str]) -> Model:
 def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> StateConstraints:
     """Return the constraints beyond which states are not explored.
 
-    They come from the network's faults and its `within` function. If `excluded_failures` lists
+    They come from the network's faults and its `constraint` function. If `excluded_failures` lists
     source locations of exceptions, a state in which a node has raised there is out of bounds too.
     """
 
@@ -336,7 +336,7 @@ def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) 
     for fault in compiler.faults:
         fault.add_bounds(bounds)
     if constraint := compile_constraint(compiler):
-        bounds.add(f"within={function_label(compiler.net.within)}", constraint)
+        bounds.add(f"constraint={function_label(compiler.net.constraint)}", constraint)
     return bounds
 
 

@@ -21,7 +21,7 @@ from roamcheck.nodes.values.snapshot import node_class
 NEVER_SPENT = {
     "losses": "no message could be lost",
     "duplicates": "no message could be duplicated",
-    "early": "no timer could overtake a message",
+    "early_timeouts": "no timer could overtake a message",
 }
 
 

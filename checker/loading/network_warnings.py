@@ -64,8 +64,8 @@ def network_warnings(
         for node, peer in islice(compiler.deferred_timers.items(), 1):
             yield Caveat(
                 f"the timer of {node} for {peer} fired only while no message was in flight"
-                " between them; Network(early=N) allows N premature timeouts, and an explicit"
-                " Network(early=0) silences this warning"
+                " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
+                " explicit Network(early_timeouts=0) silences this warning"
             )
 
 

@@ -21,10 +21,10 @@ from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.properties import lambda_location
+from roamcheck.model.compiler.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
-from roamcheck.model.interface import Model
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.network import ALL, TERMINATES, Network
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.values.snapshot import Snapshot
 
@@ -124,7 +124,19 @@ class NetworkSystem(BuildableNetwork):
             return []
         return [f"symmetry reduction was not applied: {self.symmetry_obstacle}"]
 
+    def stored_name(self, name: str) -> str:
+        """Map "terminates" to the name that stored files have for it, unless a property has it."""
+        if name != TERMINATES or not self.network.terminates:
+            return name
+        validate_keywords(self.network)
+        kinds = {key: kind for key, (kind, _) in declared_properties(self.network)}
+        if name in kinds:
+            return name
+        return next(key for key, kind in kinds.items() if kind is PropertyKind.TERMINATION)
+
     def label(self, name: str) -> str:
+        if name != TERMINATES and name == self.stored_name(TERMINATES):
+            return TERMINATES
         location = lambda_location(self.network, name)
         return f"{name} at {location}" if location else super().label(name)
 
@@ -132,7 +144,8 @@ class NetworkSystem(BuildableNetwork):
 
     def select(self, properties: Sequence[str]) -> Self:
         """Return the system restricted to `properties`, without limits learned by past searches."""
-        return replace(self, selected=tuple(properties), branch_limits={}) if properties else self
+        selected = tuple(map(self.stored_name, properties))
+        return replace(self, selected=selected, branch_limits={}) if selected else self
 
     def assuming(self, **assumptions: Any) -> Self:
         """Return the system with these `Network` keywords replaced."""
@@ -223,7 +236,7 @@ class NetworkDeployment(Deployment):
         """Return what each node's process needs, by name. Monitors get no process.
 
         Raises UsageError for a `mutant` (a planted bug, which only scenarios have), and for
-        `at_once` links, which deliver within the sending step.
+        `synchronous` links, which deliver within the sending step.
         """
         from roamcheck.model.runtime.live import SocketLayout
         from roamcheck.model.runtime.log import NodeConfig, log_codec
@@ -231,8 +244,10 @@ class NetworkDeployment(Deployment):
         network = self.system.network
         if mutant is not None:
             raise UsageError("--mutant applies only to TOML scenarios; edit your model instead")
-        if [*network.at_once]:
-            raise UsageError("at_once links cannot run over sockets; remove them, or use `check`")
+        if [*network.synchronous]:
+            raise UsageError(
+                "synchronous links cannot run over sockets; remove them, or use `check`"
+            )
 
         def configure(layout: NodeLayout) -> dict[str, NodeConfig]:
             """Give all nodes but the monitors one configuration, with the initial states."""

@@ -9,7 +9,7 @@ from roamcheck.model.network import ALL, Network
 
 FAULT_BUDGETS = ("crashes", "disconnects", "partitions")
 ALTERNATIVES: dict[str, Any] = {
-    "early": ALL,
+    "early_timeouts": ALL,
     "losses": ALL,
     "order": "any",
     "duplicates": ALL,
@@ -27,7 +27,8 @@ def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
     """
     if network.latency is not None:
         yield {"latency": None}
-        yield {"latency": None, "early": ALL}  # without time, a peer timer waits for its channels
+        # Without time, a peer timer waits for its channels.
+        yield {"latency": None, "early_timeouts": ALL}
     for name in FAULT_BUDGETS:
         budget = getattr(network, name)
         if isinstance(budget, Mapping):

@@ -22,6 +22,7 @@ from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, summarize,
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
+from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
@@ -188,7 +189,9 @@ class Trace:
     @builtins.property
     def outcome(self) -> str:
         """What the trace shows, such as "once is violated"."""
-        return f"{self.property} is {'reachable' if self.is_witness else 'violated'}"
+        is_termination = self.property == self.system.stored_name(TERMINATES)
+        name = TERMINATES if is_termination else self.property
+        return f"{name} is {'reachable' if self.is_witness else 'violated'}"
 
     @builtins.property
     def displayed_violation(self) -> Violation | None:
@@ -268,6 +271,8 @@ class TraceSource(Protocol):
     def imports(self) -> AbstractContextManager[object]: ...
 
     def heading(self) -> list[str]: ...
+
+    def stored_name(self, name: str) -> str: ...
 
 
 class Presenter(ABC):

@@ -27,7 +27,7 @@ class Stats:
     seconds: float = 0.0
     reductions: tuple[str, ...] = ()
     collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
-    bounds: str | None = None  # what pruned steps, if anything did, such as "within=small"
+    bounds: str | None = None  # what pruned steps, if anything did, such as "constraint=small"
     examples: int = 0  # executions of a sampling search
     sampling: SamplingOptions | None = None  # None for an exhaustive search
     transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
@@ -63,13 +63,13 @@ class Stats:
 
     @property
     def bounded(self) -> bool:
-        """Whether a state constraint, such as `within` or `capacity`, pruned anything."""
+        """Whether a state constraint, such as `constraint` or `capacity`, pruned anything."""
         return self.bounds is not None
 
     @property
     def constraint(self) -> str | None:
-        """The name of the `within` function, followed by any other bounds."""
-        return self.bounds and self.bounds.removeprefix("within=")
+        """The name of the `constraint` function, followed by any other bounds."""
+        return self.bounds and self.bounds.removeprefix("constraint=")
 
     def extent(self) -> str:
         """Return the counts as a phrase."""

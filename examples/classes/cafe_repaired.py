@@ -1,6 +1,6 @@
 """The protocol of cafe.py, with retransmission and deduplication."""
 
-from roamcheck import Network, Node, Tell, Walk
+from roamcheck import Inject, Network, Node, Walk
 
 from .cafe import arrives, once
 
@@ -33,7 +33,7 @@ class Broker(Node):
                 self.acked.add((sender, event))
             case event:
                 self.events.add(event)
-                if sender:  # a message from Tell has no sender
+                if sender:  # a message from Inject has no sender
                     self.send(sender, ("ack", event))
 
 
@@ -51,6 +51,6 @@ class Subscriber(Node):
 def cafe_repaired(losses=1, early=1, deduplicate=True):
     nodes = {"b1": Broker(["b2", "s"]), "b2": Broker(["b1"]), "s": Subscriber(deduplicate)}
     links = [("b1", "b2"), ("b1", "s")]
-    moves = [Tell("b1", "news"), Walk("s", leaves="b1", joins="b2")]
-    properties = {"always": [once], "at_last": [arrives]}
-    return Network(nodes, links, moves, losses=losses, early=early, **properties)
+    moves = [Inject("b1", "news"), Walk("s", leaves="b1", joins="b2")]
+    properties = {"always": [once], "eventually_always": [arrives]}
+    return Network(nodes, links, moves, losses=losses, early_timeouts=early, **properties)

@@ -63,4 +63,4 @@ def progress(leader, follower):
 def deaf_leader(fixed=False, one_way=True):
     nodes = {"leader": FixedLeader() if fixed else Leader(), "follower": Follower()}
     moves = [Partition("follower", "leader", one_way=one_way)]
-    return Network(nodes, moves=moves, latency=1, at_last=[progress])
+    return Network(nodes, moves=moves, latency=1, eventually_always=[progress])

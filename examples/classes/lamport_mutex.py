@@ -59,4 +59,4 @@ def lamport_mutex(n=3, latest=3, order="fifo"):
 
     names = [f"p{k}" for k in range(n)]
     nodes = {name: Process(names) for name in names}
-    return Network(nodes, order=order, always=[alone], within=clock_is_bounded)
+    return Network(nodes, order=order, always=[alone], constraint=clock_is_bounded)

@@ -35,4 +35,4 @@ def online(broker):
 
 def takeover(fixed=False, transport="tcp", disconnects=1):
     nodes = {"client": Client(), "broker": FixedBroker() if fixed else Broker()}
-    return Network(nodes, transport=transport, disconnects=disconnects, at_last=[online])
+    return Network(nodes, transport=transport, disconnects=disconnects, eventually_always=[online])

@@ -143,7 +143,7 @@ def linearizable(history):
 
 def chosen(net):
     """a client reads a written value"""
-    return any(message[0] == "get-ok" and message[1] is not None for *_, message in net.under_way)
+    return any(message[0] == "get-ok" and message[1] is not None for *_, message in net.in_flight)
 
 
 def paxos():

@@ -1,6 +1,6 @@
 """A call is routed to a phone that moves from one mast to another."""
 
-from roamcheck import Network, Node, Tell, Walk
+from roamcheck import Inject, Network, Node, Walk
 
 
 class Mast(Node):
@@ -22,5 +22,5 @@ def rings_once(phone):
 
 def call():
     nodes = {"north": Mast(), "south": Mast(), "phone": Phone()}
-    moves = [Tell("north", "call"), Walk("phone", leaves="north", joins="south")]
-    return Network(nodes, [("north", "phone")], moves, at_last=[rings_once])
+    moves = [Inject("north", "call"), Walk("phone", leaves="north", joins="south")]
+    return Network(nodes, [("north", "phone")], moves, eventually_always=[rings_once])

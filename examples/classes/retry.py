@@ -49,5 +49,10 @@ def retry(durable=False):
     nodes = {"client": Client(), "server": DurableServer() if durable else Server()}
     moves = [[Crash("server"), Restart("server")]]
     return Network(
-        nodes, moves=moves, losses=1, early=1, always=[at_most_once], at_last=[completes]
+        nodes,
+        moves=moves,
+        losses=1,
+        early_timeouts=1,
+        always=[at_most_once],
+        eventually_always=[completes],
     )

@@ -26,7 +26,7 @@ TAG_FIELDS = ("kind", "type", "tag", "op")
 BUDGET_ACTIONS = {
     "losses": "lose",
     "duplicates": "deliver again later",
-    "early": "timeout too early",
+    "early_timeouts": "timeout too early",
 }
 MAX_PACKETS = 10_000
 

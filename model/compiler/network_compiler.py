@@ -376,7 +376,7 @@ class NetworkCompiler(NetworkLayout):
             others = [*map(self.started_state, orders.other_branches())]
             if not listed and not others:
                 raise ModelError(
-                    "start() sends over an at_once link to a node that returns LATER, so the"
+                    "start() sends over a synchronous link to a node that returns LATER, so the"
                     " network cannot start; accept the message, or use an ordinary link"
                 )
             self.has_sampled_starts |= orders.is_sampled
@@ -409,5 +409,5 @@ class NetworkCompiler(NetworkLayout):
         if self.has_sampled_starts:
             yield (
                 "only some of the orders in which the nodes can start were tried, and a monitor or"
-                " an at_once link can tell them apart; let fewer nodes send in start()"
+                " a synchronous link can tell them apart; let fewer nodes send in start()"
             )

@@ -68,7 +68,7 @@ def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabl
     defers.
     """
     if any(sender == node for sender, _ in synchronous):
-        return Disabled(f"neither {node}.{handler} nor an at_once receiver returns LATER")
+        return Disabled(f"neither {node}.{handler} nor a synchronous receiver returns LATER")
     return Disabled(f"{node}.{handler} does not return LATER")
 
 

@@ -12,11 +12,11 @@ from roamcheck.model.network import (
     NETWORK_LISTS,
     Change,
     Heal,
+    Inject,
     Move,
     Network,
     Partition,
     Restart,
-    Tell,
 )
 from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Node
@@ -37,7 +37,7 @@ from .durations import parse_duration
 from .guards import property_functions
 
 CHOICES = {"order": ("fifo", "any"), "world": ("real", "ideal"), "transport": ("link", "tcp")}
-BUDGETS = ("at_most", "losses", "duplicates", "early")
+BUDGETS = ("at_most", "losses", "duplicates", "early_timeouts")
 
 
 def validate_network(net: Network) -> list[Mapping[str, Any]]:
@@ -72,7 +72,7 @@ def validate_network(net: Network) -> list[Mapping[str, Any]]:
             raise ModelError(
                 f"{kind.__name__} is not a node: it defines none of {', '.join(METHODS)}"
             )
-    for keyword in ("links", "at_once"):
+    for keyword in ("links", "synchronous"):
         for pair in getattr(net, keyword) or ():
             if isinstance(pair, str) or not isinstance(pair, Collection) or len(pair) != 2:
                 raise ModelError(
@@ -103,7 +103,7 @@ def mark_constant_nodes(net: Network, frozen: Collection[Any]) -> None:
     by_address = {kind for kind in kinds if kind.__eq__ is object.__eq__}
     if not by_address:
         return
-    messages = [move.message for move in net.all_moves() if isinstance(move, Tell)]
+    messages = [move.message for move in net.all_moves() if isinstance(move, Inject)]
     parts = [part for node in frozen for part in attributes(node).values()]
     scan = Scan(is_harmless=lambda path: False)
     scan.add("", (*kinds, *property_functions(net), *net.all_moves(), *messages, *parts))
@@ -166,7 +166,12 @@ def validate_keywords(net: Network) -> None:
         value = getattr(net, name)
         if not is_budget(value):
             raise ModelError(f"{name} must be a non-negative integer or ALL, got {value!r}")
-    for name in (*NETWORK_LISTS, "at_once", "harmless", *(() if net.links is None else ("links",))):
+    for name in (
+        *NETWORK_LISTS,
+        "synchronous",
+        "harmless",
+        *(() if net.links is None else ("links",)),
+    ):
         value = getattr(net, name)
         if isinstance(value, Move | str) or not isinstance(value, Iterable):
             text = getattr(value, "__name__", repr(value))
@@ -210,8 +215,10 @@ def validate_groups(groups: Any, nodes: Collection[str]) -> None:
 
 def validate_change(change: Change, move: str, nodes: Collection[str], has_ground: bool) -> None:
     """Raise ModelError if a function move returned a change that cannot be applied."""
-    if change.ground is not None and not has_ground:
-        raise ModelError(f"{move} sets the ground, but there is none; pass Network(ground=...)")
+    if change.environment is not None and not has_ground:
+        raise ModelError(
+            f"{move} sets `environment`, but there is none; pass Network(environment=...)"
+        )
     for field in CHANGE_LISTS:
         where = f"{move}: Change({field}=...)"
         items = getattr(change, field)
@@ -240,7 +247,7 @@ def flatten_moves(moves: Iterable[Any]) -> tuple[list[Any], list[int | None]]:
         sequence = entry if isinstance(entry, list | tuple) else [entry]
         if not all(isinstance(move, Move) or callable(move) for move in sequence):
             raise ModelError(
-                f"{entry!r} is not a valid move: expected Tell, Walk, LinkUp, LinkDown, Crash,"
+                f"{entry!r} is not a valid move: expected Inject, Walk, LinkUp, LinkDown, Crash,"
                 " Restart, Partition, Heal or a function"
             )
         for position, move in enumerate(sequence):
@@ -305,13 +312,13 @@ def combination_errors(net: Network) -> Iterator[str]:
             ('order="any"', net.order == "any", reliable),
             ('world="ideal"', net.world == "ideal", "each end notices a failure on its own"),
             ("function moves", has_functions, "use LinkUp, LinkDown, Walk or Partition"),
-            ("at_once", net.at_once, "connections are asynchronous"),
+            ("synchronous", net.synchronous, "connections are asynchronous"),
         ):
             if is_used:
                 yield f'transport="tcp" cannot be combined with {name}: {reason}'
-    if net.at_once and (net.partitions or any(isinstance(move, Partition) for move in moves)):
-        yield "at_once cannot be combined with partitions: a synchronous link cannot be blocked"
-    if net.latency is not None and net.early:
-        yield "latency cannot be combined with early: durations decide when timers fire"
+    if net.synchronous and (net.partitions or any(isinstance(move, Partition) for move in moves)):
+        yield "synchronous cannot be combined with partitions: a synchronous link cannot be blocked"
+    if net.latency is not None and net.early_timeouts:
+        yield "latency cannot be combined with early_timeouts: durations decide when timers fire"
     if net.latency is not None and net.duplicates == ALL:
         yield "latency cannot be combined with duplicates=ALL: give a finite number"

@@ -101,3 +101,34 @@ def test_both_vocabularies_give_the_same_counts_and_trace_file(tmp_path):
         seen.append((result.stats.states, (tmp_path / "trace.jsonl").read_text()))
     assert seen[0] == seen[1]
     assert '"tell"' in seen[1][1]
+
+
+@dataclass(frozen=True)
+class Echo:
+    def receive(self, sender, message):
+        return self, [(sender or "b", message)]
+
+
+def test_termination_is_shown_as_terminates_and_stored_as_rests():
+    network = Network({"a": Echo(), "b": Echo()}, moves=[Inject("a", "x")], terminates=True)
+    result = check(network, properties="terminates").assert_violated("terminates", "rests")
+    assert [*result] == ["rests"]
+    assert result["terminates"].trace.outcome == "terminates is violated"
+    assert "rests" not in str(result)
+
+
+def test_a_property_called_terminates_keeps_its_name():
+    def terminates(a):
+        return False
+
+    result = check(Network(NODES, always=[terminates], terminates=True))
+    assert result["terminates"].failed
+    assert result["rests"].ok
+
+
+def test_a_move_still_reads_a_node_called_environment():
+    def move(environment):
+        assert environment == {"b"}
+        return Change()
+
+    assert check(Network({"environment": Relay(), "b": Relay()}, moves=[move], ground=0)).ok

@@ -55,8 +55,7 @@ def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
             return PredicateCheck(compiler, group, name, predicates, filler).predicates
 
         wrapped = (replace(p, predicates=verifying(p.name, p.predicates)) for p in model.properties)
-        # "within" is the name of the state constraint in error messages.
-        learned[SYMMETRY] = group, tuple(wrapped), verifying("within", model.constraints)
+        learned[SYMMETRY] = group, tuple(wrapped), verifying("constraint", model.constraints)
     symmetry, properties, constraints = learned[SYMMETRY]
     hints = replace(model.hints, symmetry=symmetry)
     return replace(model, properties=properties, constraints=constraints, hints=hints)

@@ -84,7 +84,7 @@ class Automorphism:
     def require_invariant_links(self) -> None:
         """Raise ModelError unless the swap maps links to links, and synchronous ones likewise."""
         links = {(u, v) for u, peers in self.layout.links.items() for v in peers}
-        for keyword, pairs in ("links", links), ("at_once", self.layout.policy.synchronous):
+        for keyword, pairs in ("links", links), ("synchronous", self.layout.policy.synchronous):
             for pair in sorted(pairs):
                 if self.swap(pair) not in pairs:
                     example = f"{keyword} has {pair}, but not {self.swap(pair)}"

@@ -151,7 +151,7 @@ def test_verdict_states_that_a_constraint_pruned_the_search(check):
     assert result.ok
     assert result["finished"].bounded
     assert "holds (bounded)" in str(result)
-    assert any("leave within=small" in warning for warning in result.warnings)
+    assert any("leave constraint=small" in warning for warning in result.warnings)
 
 
 def test_state_constraint_that_prunes_nothing_gives_no_warning(check):

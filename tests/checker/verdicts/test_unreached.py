@@ -150,7 +150,7 @@ def test_call_that_changes_nothing_is_not_cut_off(order):
     nodes = {"coordinator": Coordinator(), "worker": Worker()}
     net = Network(nodes, order=order, duplicates=ALL if order == "any" else 1, within=not_done)
     assert texts(check(net), "cut-off") == [
-        'coordinator.receive for "ack" was cut off by within=not_done every time that it ran'
+        'coordinator.receive for "ack" was cut off by constraint=not_done every time that it ran'
     ]
 
 
@@ -368,7 +368,7 @@ def test_budget_is_listed_only_if_it_affects_no_message(budget):
 
 
 def test_early_timeouts_without_a_timer_for_a_peer():
-    assert idle_faults(one_message(early=1)) == ["early"]
+    assert idle_faults(one_message(early=1)) == ["early_timeouts"]
 
 
 @pytest.mark.parametrize("options", [{}, {"transport": "tcp"}, {"world": "ideal"}, {"latency": 1}])

@@ -146,7 +146,7 @@ def test_custom_environment_action_fires_no_more_often_than_its_budget(moves):
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        (Change(ground=1), "sets the ground, but there is none"),
+        (Change(ground=1), "sets `environment`, but there is none"),
         (Change(tells=[("nobody", 1)]), "there is no node 'nobody'"),
         (Change(falls=("a", "a")), "expected tuples of 2 items"),
         (Change(forgets="a"), "expected a list"),

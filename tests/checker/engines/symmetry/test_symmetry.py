@@ -104,7 +104,7 @@ def test_lamport_mutex_with_frozensets_is_refused_for_its_tie_break(tmp_path):
         # Two swaps separate the violation from the explored state (1, 0, 0).
         ({"always": [lambda a, b, c: c.count <= a.count + b.count]}, "another for"),
         ({"always": [lambda a, b, c: a.is_odd or not c.count]}, "another for"),
-        ({"within": lambda net: not net.nodes["c"].count}, "within has one result"),
+        ({"within": lambda net: not net.nodes["c"].count}, "constraint has one result"),
         (relayed(lambda: "c"), r"relay\.receive.* sends \('c', 'go'\)"),
     ],
 )

@@ -23,7 +23,7 @@ from roamcheck.nodes.errors import RoamcheckError
 SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE
 SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary)
     "Check your protocol": {
-        "init": ("init", "init", "Write a commented starter model."),
+        "init": ("init", "init", "Write a commented starter model, or an example."),
         "check": ("check", "check", "Explore every state and give a verdict for each property."),
         "replay": (
             "replay",
@@ -37,7 +37,8 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "simulate",
             "Estimate how often each property fails under random delays.",
         ),
-        "sweep": ("sweep", "sweep", "Check many combinations of parameters or scenarios."),
+        "sweep": ("sweep", "sweep", "Check many combinations of a model's parameters."),
+        "report": ("sweep_report", "sweep_report", "Summarize the results of a sweep."),
     },
     "Run it over sockets": {
         "run": ("run", "run", "Run the nodes as processes that communicate over TCP."),
@@ -56,7 +57,8 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "List, show, validate or enumerate scenarios.",
         ),
         "prove": ("papers.prove", "prove", "Prove invariants by induction, with Z3."),
-        "report": ("sweep_report", "sweep_report", "Summarize the results of a sweep."),
+        "sweep": ("sweep", "sweep", "Check many scenarios, protocols and readings."),
+        "report": ("sweep_report", "sweep_report", "Summarize a sweep, and compare its protocols."),
         "evaluate": (
             "papers.evaluate",
             "evaluate",

@@ -1,8 +1,86 @@
-"""Installation instructions for the optional dependencies."""
+"""Installation instructions for the optional dependencies.
 
-from typing import Literal
+roamcheck is not on PyPI, where anyone could publish under its name. So a hint names the source that
+the installer recorded in `direct_url.json` (PEP 610), or else the extra's own packages.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
+
+if TYPE_CHECKING:
+    from importlib.metadata import Distribution
+
+Extra = Literal["guides", "spark"]
+EXTRA_MODULES = {"guides": "z3", "spark": "pyspark"}  # shows that the extra is installed
 
 
-def install_hint(extra: Literal["guides", "spark"]) -> str:
-    """Return how to install an extra. It names a path, because roamcheck is not on PyPI."""
-    return f"run pip install '.[{extra}]' in roamcheck's source folder"
+def install_hint(extra: Extra) -> str:
+    """Return how to add an extra to this installation."""
+    from importlib import metadata  # slow to import
+
+    try:
+        command = install_command(extra, metadata.distribution("roamcheck"), Path(sys.prefix))
+    except metadata.PackageNotFoundError:
+        command = []
+    if not command:
+        return f"run pip install '.[{extra}]' in roamcheck's source folder"
+    return f"run {shlex.join(command)}"
+
+
+def install_command(extra: Extra, distribution: Distribution, prefix: Path) -> list[str]:
+    """Return the command for the environment at `prefix`; empty if the metadata says too little."""
+    from importlib.util import find_spec
+
+    if (prefix / "uv-receipt.toml").exists():
+        # `uv tool install` replaces the environment, so it must repeat the extras that are there.
+        kept = {name for name, module in EXTRA_MODULES.items() if find_spec(module)}
+        if source := source_arguments(distribution, ",".join(sorted({extra, *kept}))):
+            return ["uv", "tool", "install", "--force", *source]
+    packages = requirements(distribution, extra)
+    if (prefix / "pipx_metadata.json").exists():
+        return ["pipx", "inject", prefix.name, *packages] if packages else []
+    arguments = source_arguments(distribution, extra) or packages
+    if not arguments:
+        return []
+    # The interpreter is named because its environment need not be the active one.
+    if (distribution.read_text("INSTALLER") or "").strip() == "uv":
+        return ["uv", "pip", "install", "--python", sys.executable, *arguments]
+    return [sys.executable, "-m", "pip", "install", *arguments]
+
+
+def source_arguments(distribution: Distribution, extras: str) -> list[str]:
+    """Return the arguments that install the same source with `extras`; empty if it is gone."""
+    from urllib.parse import urlsplit
+    from urllib.request import url2pathname
+
+    try:
+        origin = json.loads(distribution.read_text("direct_url.json") or "{}")
+        url = origin["url"]
+        if "vcs_info" in origin:
+            url = f"{origin['vcs_info']['vcs']}+{url}@{origin['vcs_info']['commit_id']}"
+        parts = urlsplit(url)
+    except (ValueError, LookupError, TypeError):
+        return []
+    subdirectory = origin.get("subdirectory", "")
+    if parts.scheme == "file":
+        path = Path(url2pathname(parts.path))
+        if not path.exists():
+            return []
+        if path.is_dir() or not subdirectory:
+            is_editable = origin.get("dir_info", {}).get("editable")
+            return [*(["-e"] if is_editable else []), f"{path / subdirectory}[{extras}]"]
+    fragment = f"#subdirectory={subdirectory}" if subdirectory else ""
+    return [f"roamcheck[{extras}] @ {url}{fragment}"]
+
+
+def requirements(distribution: Distribution, extra: Extra) -> list[str]:
+    """Return the packages of an extra, with their version bounds."""
+    entries = (line.partition(";") for line in distribution.requires or ())
+    is_in_extra = re.compile(rf"""extra *== *['"]{extra}['"]""").search
+    return [package.strip() for package, _, marker in entries if is_in_extra(marker)]

@@ -55,17 +55,17 @@ SINGLE_MODEL_OPTIONS = (
     "strict",
     "audit",
 )
-HELP_SECTIONS = {
+HELP_SECTIONS = {  # what every model needs comes first
     "Model": "--set --property --world --losses --strict",
-    "Output": "--tell --open --traces --json --counts --help",
     "Search limits": "--first --max-states --max-depth --max-memory --checkpoint --resume",
+    "Output": "--tell --open --traces --json --counts --help",
     "Engine": "--engine --workers --no-reduction --fingerprint-bits --audit --debug",
-    "Published protocols (TOML scenarios only)": (
+    "Spark (--engine spark)": "--master --conf --partitions",
+    "Bundled publish/subscribe protocols only (TOML scenarios)": (
         "--protocol --readings --reading --in-flight --bounce --client-links --radio --notice"
         " --repeats --periods --mutant --cost"
     ),
-    "Spark (--engine spark)": "--master --conf --partitions",
-    "Generated scenarios (instead of a MODEL)": (
+    "Bundled protocols only: generated scenarios, instead of a MODEL": (
         "--enumerate --brokers --components --subscribers --publishers --filters --events --moves"
         " --overlay --kinds --leaders --unordered --where --at-most --yes"
     ),

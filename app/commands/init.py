@@ -1,14 +1,15 @@
-"""`roamcheck init`: write a starter model."""
+"""`roamcheck init`: write a starter model or an example."""
 
 from __future__ import annotations
 
 import shlex
+import textwrap
 from pathlib import Path
 
 import click
 
-from roamcheck.app import report
-from roamcheck.checker.storage.files import FileError
+from roamcheck.app import examples, report
+from roamcheck.checker.storage.files import FileError, read_text
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import printable
 
@@ -80,20 +81,38 @@ def protocol(deduplicate=True):
 
 
 @click.command(epilog="Example: roamcheck init election.py")
-@click.argument("file", default="protocol.py")
+@click.argument("file", required=False)
+@click.option(
+    "--example",
+    is_flag=False,
+    flag_value="list",
+    metavar="[NAME]",
+    help="Instead, write the example NAME (default FILE: NAME.py). Without NAME, list them.",
+)
 @click.option(
     "--variant",
     "algorithm",
     metavar="ALGORITHM",
     help="Instead, write a variant of a published protocol with a copy of ALGORITHM, such as alg6.",
 )
-def init(file: str, algorithm: str | None) -> None:
+def init(file: str | None, example: str | None, algorithm: str | None) -> None:
     """Write a commented starter model to FILE (default: protocol.py).
 
     An existing file is never overwritten.
     """
-    if not file.endswith(".py"):
+    if file is not None and not file.endswith(".py"):
         raise UsageError(f"{printable(file)}: expected a file name that ends in .py")
+    if example is not None:
+        if algorithm is not None:
+            raise UsageError("--example and --variant each write a file; choose one")
+        if example != "list":
+            init_example(file, example)
+        elif file is None:
+            list_examples()
+        else:
+            raise UsageError("--example needs a NAME; `roamcheck init --example` lists them")
+        return
+    file = file or "protocol.py"
     if algorithm is not None:
         init_variant(file, algorithm)
         return
@@ -101,6 +120,38 @@ def init(file: str, algorithm: str | None) -> None:
     command = f"roamcheck check {shlex.quote(file)}"
     report.say(f"wrote {file}; check it, then introduce a bug and read the counterexample:")
     report.say(f"  {command}\n  {command} --set deduplicate=false")
+
+
+def list_examples() -> None:
+    files = examples.example_files()
+    width = max(map(len, files), default=0) + 2
+    for name, path in files.items():
+        line = name.ljust(width) + examples.summary(path)
+        report.say(textwrap.fill(line, 80, subsequent_indent=" " * width))
+    report.say("\nWrite one with `roamcheck init --example NAME`.")
+
+
+def init_example(file: str | None, name: str) -> None:
+    """Write an example, and beside it the examples that it imports."""
+    source = examples.find_example(name)
+    target = Path(file or source.name)
+    imported = examples.standalone_sources(source)
+    texts = {target: imported.pop(source.name)}
+    for sibling, text in imported.items():
+        path = target.with_name(sibling)
+        if path == target:
+            raise UsageError(f"the example {name} imports {sibling}; name another file")
+        if not path.exists():
+            texts[path] = text
+        elif read_text(str(path)) != text:
+            raise FileError(
+                f"{printable(str(path))}: already exists, but the example {name} needs its own;"
+                " name a file in another folder"
+            )
+    for path, text in texts.items():
+        write_new_file(str(path), text)
+    report.say(f"wrote {' and '.join(map(str, texts))}; check it:")
+    report.say(f"  roamcheck check {shlex.quote(str(target))}")
 
 
 def init_variant(file: str, algorithm: str) -> None:

@@ -24,7 +24,7 @@ def test_the_changelog_has_this_version() -> None:
 
 def test_every_package_is_declared_in_pyproject() -> None:
     declared = PYPROJECT["tool"]["setuptools"]["packages"]
-    actual = {"roamcheck"} | {
+    actual = {"roamcheck", "roamcheck.examples", "roamcheck.examples.classes"} | {
         ".".join(("roamcheck", *init.relative_to(ROOT).parent.parts))
         for package in ("nodes", "spec", "model", "checker", "simulator", "server", "app")
         for init in (ROOT / package).rglob("__init__.py")

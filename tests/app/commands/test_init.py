@@ -37,3 +37,37 @@ def test_init_refuses_a_bad_file_name_and_changes_nothing(file, message, tmp_pat
     assert message in result.stderr
     assert {path.name for path in tmp_path.iterdir()} == {"mine.py", "dangling.py"}
     assert (tmp_path / "mine.py").read_text() == "mine"
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("name", ["cafe_repaired", "frozen/cafe_repaired"])
+def test_example_is_written_with_its_imports_and_can_be_checked(name, tmp_path):
+    written = roamcheck("init", "--example", name, cwd=tmp_path)
+    assert {path.name for path in tmp_path.iterdir()} == {"cafe_repaired.py", "cafe.py"}
+    command = shlex.split(written.stdout.splitlines()[-1])[1:]
+    assert roamcheck(*command, cwd=tmp_path).returncode == 0
+    assert roamcheck("init", "--example", name, "again.py", cwd=tmp_path).returncode == 0
+
+
+def test_examples_are_listed_within_80_columns():
+    lines = roamcheck("init", "--example").stdout.splitlines()
+    assert {"raft", "frozen/raft", "aodv"} <= {line.partition(" ")[0] for line in lines}
+    assert max(map(len, lines)) <= 80
+
+
+@pytest.mark.parametrize(
+    ("args", "message"),
+    [
+        ("--example nothing", "unknown example"),
+        ("--example cafe", "already exists"),
+        ("--example cafe_repaired", "needs its own"),
+        ("--example cafe_repaired cafe.py", "imports cafe.py"),
+        ("--example raft --variant alg6", "choose one"),
+        ("new.py --example", "needs a NAME"),
+    ],
+)
+def test_refused_example_writes_nothing(args, message, tmp_path):
+    (tmp_path / "cafe.py").write_text("mine")
+    result = roamcheck("init", *args.split(), cwd=tmp_path)
+    assert (result.returncode, message in result.stderr) == (2, True)
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["mine"]

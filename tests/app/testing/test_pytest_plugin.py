@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load, replay
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.checker.result import PropertyResult, Result
@@ -419,7 +420,7 @@ def test_random_search_without_hypothesis_prints_an_install_hint(pytester, monke
     )
     result = pytester.runpytest_inprocess(*QUIET, "--roamcheck-engine", "search")
     result.assert_outcomes(failed=1)
-    assert "pip install '.[guides]'" in stdout_of(result)
+    assert install_hint("guides") in stdout_of(result)
 
 
 def test_pytest_summary_counts_assertions_that_passed_by_sampling_only(pytester, monkeypatch):

@@ -25,6 +25,7 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
+from roamcheck.checker.extras import install_hint
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.causes import Cause
 from roamcheck.checker.pubsub.coverage.line_tags import Lines
@@ -304,7 +305,7 @@ def test_missing_z3_gives_install_hint(
     code, out, err = run_main((*args, "--json", "-"), monkeypatch, capsys)
     assert code == 2
     (line,) = err.splitlines()
-    assert "pip install '.[guides]'" in line
+    assert install_hint("guides") in line
     assert out == ""
 
 

@@ -432,10 +432,7 @@ def test_missing_hypothesis_gives_install_hint(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setitem(sys.modules, "hypothesis", None)
     with pytest.raises(
         EngineSetupError,
-        match=(
-            r"hypothesis is not installed: run pip install '\.\[guides\]' .*, or choose --strategy"
-            r" swarm"
-        ),
+        match=r"hypothesis is not installed: run .*install .*, or choose --strategy swarm",
     ):
         search(load("hunt-far-move", world="ideal"))
     assert search(load("hunt-far-move", world="ideal"), strategy="swarm").traces

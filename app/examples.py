@@ -1,0 +1,53 @@
+"""The example models that `roamcheck init --example` writes out."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from roamcheck.nodes.errors import UsageError
+
+# `examples/` lies beside `app/`, in a checkout as in the installed package.
+FOLDER = Path(__file__).resolve().parents[1] / "examples"
+FROM_IMPORT = re.compile(r"^from \.?(\w+) import ", re.MULTILINE)
+
+
+def example_files() -> dict[str, Path]:
+    """Return the examples by name. Where one has both styles of node, NAME has class nodes."""
+    files = models_in(FOLDER / "classes")
+    for name, path in models_in(FOLDER).items():
+        files[f"frozen/{name}" if name in files else name] = path
+    return dict(sorted(files.items(), key=lambda item: ("/" in item[0], item[0])))
+
+
+def models_in(folder: Path) -> dict[str, Path]:
+    paths = folder.glob("*.py")
+    return {path.stem: path for path in paths if not path.name.startswith(("_", "test_"))}
+
+
+def find_example(name: str) -> Path:
+    """Return the file of an example, given its name or its path. Raises UsageError."""
+    files = example_files()
+    by_path = {f"classes/{stem}": path for stem, path in models_in(FOLDER / "classes").items()}
+    path = (files | by_path).get(name.removesuffix(".py").replace("-", "_"))
+    if path is None:
+        raise UsageError(f"unknown example {name!r}; `roamcheck init --example` lists them")
+    return path
+
+
+def summary(path: Path) -> str:
+    """Return the first line of an example's docstring."""
+    return path.read_text(encoding="utf-8").partition("\n")[0].strip('"')
+
+
+def standalone_sources(path: Path) -> dict[str, str]:
+    """Return the text of an example and of those that it imports, by file name.
+
+    Relative imports become absolute, since the copies are not in a package.
+    """
+    text = path.read_text(encoding="utf-8")
+    sources = {path.name: FROM_IMPORT.sub(r"from \1 import ", text)}
+    for module in FROM_IMPORT.findall(text):
+        if (sibling := path.with_name(f"{module}.py")).exists():
+            sources |= standalone_sources(sibling)
+    return sources

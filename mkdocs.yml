@@ -31,7 +31,7 @@ nav:
       - Simulation: docs/guides/simulate.md
       - Running nodes: docs/guides/run.md
       - Brokers for applications: docs/guides/brokers.md
-      - Vary an algorithm: guides/variants.md
+      - Vary an algorithm: docs/guides/variants.md
       - Large state spaces: docs/guides/large.md
       - Sweeps: docs/guides/sweeps.md
   - Reference:

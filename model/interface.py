@@ -54,6 +54,7 @@ class PropertyKind(Enum):
     """The temporal form of a property."""
 
     EVERY_STATE = "every state"
+    EVERY_STEP = "every step"  # only as declared: it is compiled to an EVERY_STATE property
     QUIESCENT = "every quiescent state"
     RUN = "every run"
     EVENTUALLY_ALWAYS = "from some point on in every run"

@@ -203,6 +203,7 @@ NETWORK_LISTS = (
     "moves",
     "may",
     "always",
+    "every_step",
     "when_quiescent",
     "eventually_always",
     "sometimes",
@@ -290,6 +291,7 @@ class Network:
     capacity: float = ALL  # state constraint: the longest queue
     latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
     symmetric: Iterable[Collection[str]] = ()  # groups of interchangeable nodes
+    every_step: Iterable[Property] = ()  # of (before, after), for each step that changes a node
 
     if TYPE_CHECKING:  # FORMER_KEYWORDS. New fields go above, last: their order is public.
         _: KW_ONLY

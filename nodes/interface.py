@@ -232,6 +232,21 @@ class ClockedState(NodeState):
     clocks: tuple[Any, ...] = ()  # type: ignore[misc]
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class MarkedState(NodeState):
+    """A node state whose latest change has violated a step property. Handlers never see one."""
+
+    clocks: tuple[Any, ...] = ()  # type: ignore[misc]
+    before: Any = None  # a NodeState with the node as it was before that change
+
+
+def unmarked(value: Any) -> Any:
+    """Return a slot's value as it would be without step properties."""
+    if type(value) is not MarkedState:
+        return value
+    return NodeState(value.node, value.links, value.up).with_clocks(value.clocks)
+
+
 def require_no_stored_handler(call: HandlerCall, node: Any) -> None:
     """Refuse an event whose handler a frozen node has come to hold in a field."""
     kind = type(node)
@@ -259,6 +274,9 @@ def encode_node_state(state: NodeState) -> str:
 
 encoders[NodeState] = encode_node_state
 encoders[ClockedState] = lambda state: encode_node_state(state) + identity(state.clocks)
+encoders[MarkedState] = lambda state: (
+    f"Marked({identity(unmarked(state))},{identity(state.before)})"
+)
 
 
 def call_timers(state: NodeState) -> Any:

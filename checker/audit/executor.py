@@ -84,6 +84,10 @@ class Executor:
         """Return whether a state violates a safety property."""
         return self.applies(self.properties[name], state) and self.is_flagged(name, state)
 
+    def step_violates(self, name: str, source: State, target: State) -> bool:
+        """Return whether `name` is a step property that the step between two states violates."""
+        return False
+
     def counterparts(self, steps: Sequence[Step]) -> Sequence[int]:
         """Return this executor's step for each step of the search's model."""
         return range(len(steps))

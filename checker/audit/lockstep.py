@@ -154,6 +154,7 @@ class Lockstep:
             target = self.follow(position, reached, successors[index])
             self.taken.add(transition_key(index, row, target.row))
             if self.compare_bounds(target):
+                self.check_step(state, reached)
                 return target
             self.execution.pop()
         return None
@@ -234,8 +235,10 @@ class Lockstep:
             taken = self.executed("the next step", partial(executor.advance, state))
             if taken is None:
                 break
-            index, state = taken
+            index, reached = taken
             self.execution.append(executor.describer(index))
+            self.check_step(state, reached)
+            state = reached
         raise Inconclusive
 
     # ---- states ----------------------------------------------------------------------------------
@@ -266,6 +269,12 @@ class Lockstep:
         if live == is_out:
             self.disagree("whether the state is within the bounds", str(live), str(not is_out))
         return live
+
+    def check_step(self, source: State, target: State) -> None:
+        """Require that a step satisfies the step properties that are said to hold."""
+        for name in self.claims.properties:
+            if self.executed(name, partial(self.executor.step_violates, name, source, target)):
+                self.disagree(name, "false for the last step", "holds")
 
     def compare_properties(self, position: Position, is_quiescent: bool) -> None:
         for prop in self.properties:

@@ -8,6 +8,7 @@ step normally calls a handler once, and no object has to go back.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from itertools import accumulate
 from random import Random
@@ -33,6 +34,7 @@ from roamcheck.model.interface import (
     Guard,
     Model,
     Property,
+    PropertyKind,
     State,
     Step,
     StepKind,
@@ -49,7 +51,7 @@ from roamcheck.nodes.values.identity import ExactTuple, is_same
 from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, unpack
 
 from .executor import Executor, Unrepeatable
-from .properties import DirectProperty
+from .properties import DirectProperty, DirectStepProperty
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes
@@ -181,6 +183,12 @@ class NetworkExecutor(Executor):
             network, branch_limits, has_dialling, self.objects or NO_OBJECTS, self.scripts
         )
         declared = {name: entry for name, entry in declared_properties(network) if entry[1]}
+        self.of_steps = {
+            name: DirectStepProperty(layout, *funcs)
+            for name, (kind, funcs) in declared.items()
+            if kind is PropertyKind.EVERY_STEP
+        }
+        declared = {name: entry for name, entry in declared.items() if name not in self.of_steps}
         self.direct = {
             name: DirectProperty(layout, kind, *funcs) for name, (kind, funcs) in declared.items()
         }
@@ -258,9 +266,21 @@ class NetworkExecutor(Executor):
     def is_flagged(self, name: str, state: State) -> bool:
         return self.evaluate(self.direct[name], state)
 
+    def step_violates(self, name: str, source: State, target: State) -> bool:
+        if name not in self.of_steps:
+            return False
+        with self.lending():
+            return self.of_steps[name].is_violated(source, target)
+
     def evaluate(self, prop: DirectProperty, state: State) -> bool:
-        try:
+        with self.lending():
             return prop.is_flagged(state)
+
+    @contextmanager
+    def lending(self) -> Iterator[None]:
+        """Enclose the evaluation of a property on the real nodes."""
+        try:
+            yield
         finally:
             if self.objects is not None:
                 self.objects.take_back(may_be_changed=not self.trusts_properties)

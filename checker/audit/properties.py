@@ -19,7 +19,10 @@ from roamcheck.model.compiler.properties import (
     required_parameters,
 )
 from roamcheck.model.interface import PropertyKind
-from roamcheck.nodes.values.snapshot import PropertyCall, node_class
+from roamcheck.model.step_properties import StepFunction
+from roamcheck.nodes.values.snapshot import PropertyCall, is_snapshot, node_class
+
+from .structure import Comparison
 
 
 class Function(NamedTuple):
@@ -117,3 +120,36 @@ class DirectProperty:
         if function.identity is None:
             return function.call(arguments) is True
         return call_on_copies(function.call, function.identity, bindings, arguments) is True
+
+
+class DirectStepProperty:
+    """A function of `every_step`, called on a real node and on that node before the step."""
+
+    def __init__(self, layout: NetworkCompiler, func: PropertyFunction) -> None:
+        self.layout = layout
+        self.function = StepFunction(layout, func)
+
+    def is_violated(self, source: Sequence[Any], target: Sequence[Any]) -> bool:
+        """Return whether the step between two states violates it for some node."""
+        for slot, name in enumerate(self.layout.nodes):
+            before, after = source[slot].node, target[slot].node
+            may_apply = before is not after and self.function.applies(name, before, after)
+            if may_apply and self.fails(name, before, after):
+                return True
+        return False
+
+    def fails(self, name: str, before: Any, after: Any) -> bool:
+        function = self.function
+        objects = self.layout.objects
+        # A live node is now at `after`. Going back builds a second object, and leaves this one.
+        new = objects.view(after)
+        old = objects.view(before)
+        if not is_snapshot(before):
+            if not objects.has_changed(before, after):
+                return False
+        elif Comparison(before.kind.ignore).difference(name, old, new) is None:
+            return False
+        call = partial(call_property, function.func, PropertyKind.EVERY_STEP)
+        if function.reads.identity is not None:
+            call = partial(call_on_copies, call, function.reads.identity, function.bindings(name))
+        return call(function.arguments(old, new)) is not True

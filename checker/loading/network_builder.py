@@ -38,6 +38,7 @@ from roamcheck.model.compiler.properties import (
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network
+from roamcheck.model.step_properties import StepChecks
 from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.errors import (
     HandlerError,
@@ -162,6 +163,8 @@ class NetworkBuilder(ModelBuilder):
             # An excluded exception prunes steps like a bound, but is reported as a violation.
             if self.recorder and is_bounded(system.network) and not system.excluded_failures:
                 self.compiler.cut_offs = CutOffs()
+            if system.network.every_step:
+                self.compiler.step_checks = self.make_step_checks(self.compiler)
             model = compile_model(self.compiler, system.name, system.excluded_failures)
             model = restricted(model, system.selected)
             # The engines keep their memo tables in `learned`, for the next search of this model.
@@ -209,6 +212,15 @@ class NetworkBuilder(ModelBuilder):
         from roamcheck.checker.engines.symmetry.reduction import symmetric_compiler
 
         return symmetric_compiler(self.lowering, self.system.selected, *arguments)
+
+    def make_step_checks(self, compiler: NetworkCompiler) -> StepChecks:
+        """Return the compiled `every_step`, which verifies the symmetry if that is used."""
+        checks = StepChecks(compiler, self.system.selected)
+        if self.uses_symmetry:
+            from roamcheck.checker.engines.symmetry.predicates import StepPropertyCheck
+
+            checks.verify = StepPropertyCheck(checks).verify
+        return checks
 
     def verify(self) -> None:
         """Finish the deferred checks of the user's code. Raises ModelError or RebuildModel."""
@@ -350,8 +362,11 @@ def compile_model(
     properties = tuple(compile_properties(compiler))
     bounds = compile_bounds(compiler, excluded_failures)
     try:
+        model = compiler.model(name)
+        checks = compiler.step_checks
         return replace(
-            compiler.model(name),
+            model,
+            layout=model.layout if checks is None else checks.watching(model.layout),
             properties=properties,
             constraints=tuple(bounds.predicates),
             describe_bounds=bounds.describe,

@@ -13,7 +13,7 @@ from roamcheck.checker.storage.jsonlines import encode_line
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import State
-from roamcheck.nodes.interface import ClockedState
+from roamcheck.nodes.interface import ClockedState, unmarked
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
@@ -266,6 +266,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
                 if presenter.is_exported(value, field.name)
             },
         }
+    value = unmarked(value)
     if isinstance(value, ClockedState):  # a map, because an ITF list has items of one type
         # A clock is (timer, earliest, latest). `with_clocks()` is the node without any.
         clocks = itf_value({name: due for name, *due in value.clocks}, presenter)

@@ -26,6 +26,8 @@ from roamcheck.model.interface import (
     step_input,
 )
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import unmarked
+from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
 S = TypeVar("S", bound=Hashable)
@@ -45,6 +47,10 @@ class StateSpace(ABC, Generic[S]):
     @abstractmethod
     def state(self, node: S) -> State:
         """Return the state vector."""
+
+    def plain_state(self, node: S) -> State:
+        """Return the state vector without the marks of step properties, which affect no step."""
+        return ExactTuple(map(unmarked, self.state(node)))
 
     @abstractmethod
     def enabled(self, node: S) -> Iterable[int]:
@@ -224,7 +230,8 @@ def lasso_violations(
     space: StateSpace[S], prop: Property, steps: Sequence[int], states: Sequence[S], loop: int
 ) -> list[Violation] | str:
     """Return the violations if `steps[loop:]` repeat forever, or why that lasso is invalid."""
-    if states[loop] != states[-1]:
+    # The search that found the cycle may not have checked the step properties.
+    if space.plain_state(states[loop]) != space.plain_state(states[-1]):
         return f"the cycle from step {loop + 1} on does not lead back to where it began"
     cycle = [space.model.steps[step] for step in steps[loop:]]
     match prop.kind:

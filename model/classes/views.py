@@ -71,6 +71,31 @@ class Views(ObjectLayer):
         # Where variants may differ, the property must see this very snapshot, to watch it.
         return node.digest if has_order and node.is_merged else key
 
+    def has_changed(self, before: Any, after: Any) -> bool:
+        """Compare two states of a node, apart from their timers. May request a rebuild.
+
+        If only the order of a dict could tell them apart, now or in a later variant, it is kept.
+        """
+        if not isinstance(before, MergedSnapshot):
+            return super().has_changed(before, after)
+        old, new = before.variants[0], after.variants[0]
+        if not before.is_merged or old.kind is not new.kind:
+            return (old.kind, old.form) != (new.kind, new.form)
+        if self.unordered_form(old) != self.unordered_form(new):
+            return True
+
+        def require_one_order() -> None:
+            if any(state.form != old.form for state in (*before.variants, *after.variants)):
+                keep_order(old)
+
+        require_one_order()
+        for snapshot in (before, after):
+            snapshot.watchers[before.digest, after.digest] = require_one_order
+        return False
+
+    def unordered_form(self, state: LocalState) -> Hashable:
+        return freeze_node(state.definition, self.private_copy(state), unordered=True).form
+
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         return ObjectProperty(self, function, call)
 

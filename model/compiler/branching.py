@@ -88,7 +88,10 @@ class NodeAction(BranchingAction):
         for k, slot in enumerate(reads):
             # `act` takes slots by name, and nodes as the objects on which handlers are called.
             slots[names[slot]] = wrap(names[slot], values[k])
-        outcomes = tuple(self.act(slots, message))
+        if (checks := self.layout.step_checks) is None:
+            outcomes = tuple(self.act(slots, message))
+        else:
+            outcomes = tuple(checks.run(self.act, slots, message))
         if self.layout.cut_offs is not None:
             self.layout.cut_offs.add(self.narrowed_key, self.name, outcomes)
         return outcomes or (Disabled(NO_DEFERRAL),)

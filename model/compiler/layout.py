@@ -15,7 +15,7 @@ from typing import Any
 from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import serialized_as
@@ -41,7 +41,8 @@ class RestartOrigin:
 
 
 def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
-    """Drop the state's `RestartOrigin`, which trace digests omit."""
+    """Drop the state's `RestartOrigin` and the marks of step properties, which digests omit."""
+    state = tuple(map(unmarked, state))
     return state[:-1] if state and isinstance(state[-1], RestartOrigin) else state
 
 
@@ -65,6 +66,7 @@ class NodeLayout(ABC):
 
     objects = NO_OBJECTS
     faults: Sequence[Any] = ()  # see `faults/base.py`
+    step_checks: Any = None  # a `StepChecks`, if the model has step properties
     calls_start = True  # on a node that a change has reset
     # Only an exhaustive check of a network sets these two, to report what it never reached.
     recorder: Recorder | None = None

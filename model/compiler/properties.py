@@ -55,7 +55,12 @@ Declaration = tuple[PropertyKind, tuple[PropertyFunction, ...]]
 def compile_properties(compiler: NetworkCompiler) -> Iterator[Property]:
     """Yield the network's properties. Raises ModelError."""
     for name, (kind, funcs) in declared_properties(compiler.net):
-        yield make_property(compiler, name, kind, *funcs) if funcs else Property(name, kind, ())
+        if kind is PropertyKind.EVERY_STEP:
+            yield compiler.step_checks.properties[name]
+        elif funcs:
+            yield make_property(compiler, name, kind, *funcs)
+        else:
+            yield Property(name, kind, ())
 
 
 def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
@@ -63,6 +68,7 @@ def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
     declarations: list[Declaration] = [
         (kind, (func,)) for keyword, kind in KINDS.items() for func in getattr(net, keyword)
     ]
+    declarations += [(PropertyKind.EVERY_STEP, (func,)) for func in net.every_step]
     declarations += [(PropertyKind.LEADS_TO, tuple(pair)) for pair in net.leads_to]
     if net.rests:
         # `rests` requires that the network becomes quiescent, and so has no function.
@@ -326,13 +332,7 @@ def make_predicate(
     func = reads.func
     is_goal = property_kind is PropertyKind.REACHABILITY
     bindings = {name: chosen.get(name, name) for name in reads.parameters}
-    call: PropertyCall = partial(call_property, func, property_kind)
-    if reads.identity is not None:
-        call = partial(call_on_copies, call, reads.identity, bindings)
-    call = partial(call_in_any_order, call, SEEKS_TRUE.get(property_kind, False), bindings)
-    call = partial(compiler.guards.properties.call, function_label(func), partial(is_, True), call)
-    # Takes the arguments by name, and gives the function live copies of mutable nodes.
-    call = compiler.objects.adapt_property(func, call)
+    call = guarded_call(compiler, reads, bindings, property_kind)
     slots = {name: compiler.slot[node] for name, node in bindings.items() if name != "net"}
 
     takes_net = "net" in bindings
@@ -355,6 +355,23 @@ def make_predicate(
         # A goal is marked by a violation, so its predicate fails where the function holds.
         test=lambda values: (call(bind(values)) is True) == is_goal,
     )
+
+
+def guarded_call(
+    compiler: NetworkCompiler,
+    reads: PropertyReads,
+    bindings: dict[str, str],
+    property_kind: PropertyKind | None,
+) -> PropertyCall:
+    """Return a function that evaluates a property on stored nodes, under the guards."""
+    func = reads.func
+    call: PropertyCall = partial(call_property, func, property_kind)
+    if reads.identity is not None:
+        call = partial(call_on_copies, call, reads.identity, bindings)
+    call = partial(call_in_any_order, call, SEEKS_TRUE.get(property_kind, False), bindings)
+    call = partial(compiler.guards.properties.call, function_label(func), partial(is_, True), call)
+    # Takes the arguments by name, and gives the function live copies of mutable nodes.
+    return compiler.objects.adapt_property(func, call)
 
 
 def call_in_any_order(

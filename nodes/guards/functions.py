@@ -32,6 +32,7 @@ FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
 FIRST_RECORDS = 1_000  # calls kept for the trial; later ones only if they are sampled
 MAX_RECORDS = 2_000
+HISTORY_ADVICE = "use every_step to compare a node with its past, or keep history in a monitor node"
 
 
 class Record(NamedTuple):
@@ -188,7 +189,7 @@ class FunctionGuards(Guards):
         finally:
             ACTIVE.reset(token)
         if not is_same:
-            advice = "keep history in a monitor node" if self.may_remember else "keep it in self"
+            advice = HISTORY_ADVICE if self.may_remember else "keep it in self"
             causes = "; ".join(self.doubts.values())
             self.refuse(record.where, f"depends on earlier calls ({causes}): {advice}")
 

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias, TypeGuard
 
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 
-from .identity import encoders
+from .identity import encoders, node_identity
 
 PropertyCall: TypeAlias = Callable[[dict[str, Any]], bool | str]  # takes arguments by parameter
 
@@ -91,6 +91,10 @@ class ObjectLayer:
     def projected_key(self, node: Snapshot, fields: tuple[str, ...] | None) -> Hashable:
         """Return a key that snapshots share only if they agree in these fields (None: in all)."""
         return node.digest
+
+    def has_changed(self, before: Any, after: Any) -> bool:
+        """Return whether two states of a node differ in their class or attributes."""
+        return node_identity(before) != node_identity(after)
 
     def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
         """Return a version of `call`, which evaluates `function`, that accepts snapshots."""

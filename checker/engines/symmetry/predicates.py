@@ -15,6 +15,9 @@ from typing import Any
 from roamcheck.model.compiler.network_layout import slot_label
 from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.model.interface import Predicate, Projection, Slot, State
+from roamcheck.model.step_properties import StepChecks
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import identity
 
 from .canonical import Symmetry
 from .handlers import SymmetricCompiler, show
@@ -23,6 +26,8 @@ from .renaming import Swap
 
 WHOLE_VALUES = "whole values for the symmetry of "  # with a name, a key of the branch limits
 CLASS_HINT = "annotate its parameters with a class, so that it treats all nodes of a group alike"
+NAME_HINT = "it must not depend on the names or their order"
+NodeChange = tuple[str, NodeState, NodeState]  # a name, and its node before and after a step
 Scope = frozenset[Slot]  # the slots that a predicate reads
 Input = tuple[Scope, list[int]]  # with the ids of the observed values
 
@@ -169,7 +174,7 @@ class PredicateCheck(Equivariance):
         if result != actual:
             first, second = self.describe(argument[1]), self.describe(image[1])
             example = f"{self.name} has one result for {first}, and another for {second}"
-            raise asymmetry(swap, example, "it must not depend on the names or their order")
+            raise asymmetry(swap, example, NAME_HINT)
 
     def describe(self, ids: list[int]) -> str:
         """List the slots and values of an input for an error message, without empty channels."""
@@ -179,3 +184,36 @@ class PredicateCheck(Equivariance):
 
     def label(self, slot: Slot) -> str:
         return slot_label(self.compiler.names[slot])
+
+
+class StepPropertyCheck(Equivariance):
+    """Verifies that a change of a node and its renaming violate the same step properties.
+
+    `PredicateCheck` is not enough, because it never sees the changes that pass.
+    """
+
+    def __init__(self, checks: StepChecks) -> None:
+        assert isinstance(checks.compiler, SymmetricCompiler)
+        super().__init__([*checks.compiler.automorphisms])
+        self.checks = checks
+
+    def key(self, argument: NodeChange) -> Hashable:
+        return identity(argument)
+
+    def rename(self, swap: Swap, argument: NodeChange) -> Any:
+        return swap(argument)
+
+    def evaluate(self, argument: NodeChange) -> set[str]:
+        name, before, after = argument
+        return set(self.checks.violated(name, before.node, after.node))
+
+    def compare(
+        self, swap: Swap, argument: NodeChange, result: Any, image: NodeChange, actual: Any
+    ) -> None:
+        if differing := result ^ actual:
+            first, second = (
+                f"{name} = {show(before.node)} → {show(after.node)}"
+                for name, before, after in (argument, image)
+            )
+            example = f"{min(differing)} has one result for {first}, and another for {second}"
+            raise asymmetry(swap, example, NAME_HINT)

@@ -9,7 +9,7 @@ from operator import is_
 from typing import Any
 
 from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.interface import MarkedState, NodeState, unmarked
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import SCALARS, attributes, is_standard, memoize
 from roamcheck.nodes.values.snapshot import Digested
@@ -58,6 +58,9 @@ class Swap:
         kind: Any = type(value)
         if kind is tuple or kind is frozenset:
             return kind(map(self, value))
+        if kind is MarkedState:
+            state = self(unmarked(value))
+            return MarkedState(state.node, state.links, state.up, state.clocks, self(value.before))
         if isinstance(value, NodeState):
             renamed = NodeState(self(value.node), self(value.links), value.up)
             return renamed.with_clocks(self.timers(value.clocks))

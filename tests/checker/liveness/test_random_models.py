@@ -47,7 +47,9 @@ from support.profiles import examples
 from support.random_models import code
 from support.toys import counter, digraph
 
-KINDS = [scope for scope in PropertyKind if scope is not PropertyKind.LEADS_TO]
+KINDS = [
+    scope for scope in PropertyKind if scope not in (PropertyKind.LEADS_TO, PropertyKind.EVERY_STEP)
+]
 
 
 @st.composite

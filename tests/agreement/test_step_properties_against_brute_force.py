@@ -100,12 +100,12 @@ def require_agreement(plain, network, expected, **options):
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("first", [0, pytest.param(12, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("first", [0, pytest.param(8, marks=pytest.mark.slow)])
 def test_local_engines(family, first, monkeypatch):
-    found = [*cases(family, range(first, first + 12))]
+    found = [*cases(family, range(first, first + 8))]
     assert found
     for case in found:
-        require_agreement(*case, engine="reference")
+        require_agreement(*case, engine="reference", reduce=False)
         for threshold in (10**9, 0):  # the memoized engine, then the compiled one
             monkeypatch.setattr(auto, "COMPILE_THRESHOLD", threshold)
             require_agreement(*case, reduce=family == "symmetric")

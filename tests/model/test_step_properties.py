@@ -378,6 +378,7 @@ def model(tmp_path):
 
 
 @pytest.mark.parametrize("selected", [(), ("term_grows",), ("settles",)])
+@pytest.mark.integration
 def test_traces_replay_whichever_properties_were_selected(model, selected, tmp_path):
     result = check(model, properties=selected)
     assert len(result.traces) == (len(selected) or 2)
@@ -390,6 +391,7 @@ def test_a_property_that_is_not_selected_adds_no_state(model):
     assert check(model, properties="settles").stats.states == 3
 
 
+@pytest.mark.integration
 def test_search_and_simulation_shrink_the_counterexample(model):
     assert search(model, strategy="random", examples=3).traces["term_grows"].length == 3
     assert simulate(model, runs=2).traces["term_grows"].length == 3

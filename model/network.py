@@ -26,6 +26,9 @@ from .keywords import renamed_fields
 
 ALL = inf  # an unlimited budget or capacity
 TERMINATES = "terminates"  # what text calls the property of `Network(terminates=True)`
+# The keys are Any because a mapping is invariant in them: a union would reject dict[str, int].
+LinkBudget = float | Mapping[Any, float]  # in total, or by node or (sender, receiver)
+CrashBudget = float | Mapping[Any, float]  # in total, or by node or tuple of nodes
 
 
 class DefaultBudget(int):
@@ -267,8 +270,8 @@ class Network:
     may: Iterable[Move | MoveFunction] = ()  # optional, repeatable moves
     at_most: float = ALL  # the total budget for `may`
     order: str = "fifo"  # "any": channels may reorder messages
-    duplicates: float = 0
-    losses: float = 0
+    duplicates: LinkBudget = 0
+    losses: LinkBudget = 0
     return_lost: bool = False  # each lost message is passed to its sender's `returned`
     synchronous: Iterable[tuple[str, str]] = ()  # links that deliver in the sending step
     early_timeouts: float = DEFAULT_EARLY  # how often a peer timer may overtake a message
@@ -285,9 +288,9 @@ class Network:
     harmless: Iterable[str] = ()  # globals that may change, such as "lib.CACHE"
     describe: Callable[[Any], str] | None = None  # formats a message for traces
     transport: str = "link"  # "tcp": connections may overlap, and a crash ends them
-    crashes: float | Mapping[str, float] = 0  # in total or by node; each is followed by a restart
+    crashes: CrashBudget = 0  # each is followed by a restart
     partitions: float = 0  # splits into two groups, one at a time; each heals
-    disconnects: float = 0  # failures of a live link
+    disconnects: LinkBudget = 0  # failures of a live link
     capacity: float = ALL  # state constraint: the longest queue
     latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
     symmetric: Iterable[Collection[str]] = ()  # groups of interchangeable nodes

@@ -31,6 +31,8 @@ BACKWARD_JUMPS = frozenset(opcode for name, opcode in opmap.items() if "BACKWARD
 # Why a message from one node to another did not arrive as usual.
 LINK_DOWN = "link down"
 RECEIVER_DOWN = "receiver down"
+LOST = "lost"
+DUPLICATED = "duplicated"
 
 
 def blocked_by(causes: int) -> str:

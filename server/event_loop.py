@@ -270,7 +270,7 @@ class NodeLoop(ABC):
         """Send a message. One addressed to this node goes straight to its inbox."""
         self.reset_peer_timer(to)
         # A loss that the sender must learn of is drawn here; a silent one, in `deliver_next`.
-        if self.layout.policy.reports_losses and self.draws_loss():
+        if self.layout.policy.reports_losses and self.draws_loss(self.name, to):
             self.lost += 1
             self.undelivered.append((to, message))
             return
@@ -286,9 +286,11 @@ class NodeLoop(ABC):
         else:
             self.report_overflow(link)
 
-    def draws_loss(self) -> bool:
+    def draws_loss(self, sender: str, receiver: str) -> bool:
         """Decide at random whether to lose a message, at the run's injected loss rate."""
-        return bool(self.loss_rate) and self.rng.random() < self.loss_rate
+        if not self.loss_rate or not self.layout.may_lose(sender, receiver):
+            return False
+        return self.rng.random() < self.loss_rate
 
     def process_inboxes(self) -> None:
         """Handle the pending messages and timeouts, then send acknowledgements.
@@ -339,7 +341,8 @@ class NodeLoop(ABC):
             message = link.inbox[position]
             if link.delivered < link.stale_count:
                 message = self.layout.after_graceful_close(message)
-            lost = not (is_blocked or policy.reports_losses) and self.draws_loss()
+            is_drawn_here = not (is_blocked or policy.reports_losses)
+            lost = is_drawn_here and self.draws_loss(link.peer, self.name)
             if lost or is_blocked or self.receive(link, message):
                 if not is_blocked:
                     self.reset_peer_timer(link.peer)

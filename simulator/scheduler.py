@@ -13,6 +13,7 @@ from math import floor, inf
 from random import Random
 from typing import Any, TypeVar
 
+from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.model.network import ALL
@@ -87,14 +88,13 @@ class Scheduler:
         """Return whether `step` postpones the time at which the run is cut off.
 
         A listed move does so the first time, and a fault or recovery if its budget is finite. So a
-        run is extended only finitely often. A budget is one number, or one per node (`who`).
+        run is extended only finitely often.
         """
         arguments = dict(step.arguments)
         layout = self.table.layout
         if "budget" in arguments and isinstance(layout, NetworkLayout):
-            budget = getattr(layout.net, arguments["budget"])
-            limit = budget[arguments["who"]] if isinstance(budget, Mapping) else budget
-            return bool(limit < ALL)
+            place = [arguments[role] for role in ("who", "a", "b") if role in arguments]
+            return FaultBudget(layout.net, arguments["budget"]).limit(*place) < ALL
         return step.kind is StepKind.ENVIRONMENT and event not in self.moves_made
 
     def pick(self, options: Sequence[T]) -> T:

@@ -77,7 +77,7 @@ def load(
     *,
     params: Mapping[str, object] | None = None,
     world: str | None = None,
-    losses: float | None = None,
+    losses: float | Mapping[Any, float] | None = None,
     **scenario: Unpack[ScenarioOptions],
 ) -> System:
     """Return the `System` for a network or scenario.
@@ -111,7 +111,9 @@ def load(
                 " Network(...) or --set"
             )
         # ALL (unlimited losses) is infinity, the only non-integer allowed.
-        if losses != ALL:
+        if isinstance(losses, Mapping):
+            overrides["losses"] = dict(losses)  # an empty one counts too
+        elif losses != ALL:
             require_integer("losses", losses, 0)
         return load_network(target, params or {}).assuming(**overrides)
     return configure_scenario(target, params, {**overrides, **options})
@@ -400,6 +402,8 @@ def system_for_network_trace(path: str, inputs: Mapping[str, Any], target: Any) 
     if name != system.name and UNNAMED not in (name, system.name):
         raise UsageError(f"{path} is a trace of the network {name}, not of {system.name}")
     losses = ALL if inputs.get("losses") == "ALL" else inputs.get("losses")
+    if (keyed := networks.read_keyed_losses(path, inputs)) is not None:
+        losses = keyed or 0
     return system.assuming(**without_unset({"world": inputs.get("world"), "losses": losses}))
 
 
@@ -460,4 +464,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
     # The recorded parameters are defaults. A network that is already built takes none.
     if not isinstance(target, Network | System):
         options["params"] = {**as_params(params), **(options.get("params") or {})}
-    return load(target, **options).on_sockets().deployment.allowing_losses(losses)
+    system = load(target, **options).on_sockets()
+    if not isinstance(system, NetworkSystem):
+        return system.deployment.allowing_losses(losses)
+    return networks.with_logged_losses(system, networks.read_keyed_losses(path, manifest) or losses)

@@ -8,6 +8,7 @@ from itertools import product
 
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.checker.verdicts.verdict import Exploration
+from roamcheck.model.compiler.budget import FaultBudget, Names
 from roamcheck.model.compiler.cut_offs import BUDGET_ACTIONS, Call
 from roamcheck.model.compiler.faults.partitions import BY_BUDGET, BY_MOVE
 from roamcheck.model.compiler.moves import move_label
@@ -15,7 +16,14 @@ from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Crash, Partition, Walk
 from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_code, handler_names
-from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, Recorder, blocked_by
+from roamcheck.nodes.recording import (
+    DUPLICATED,
+    LINK_DOWN,
+    LOST,
+    RECEIVER_DOWN,
+    Recorder,
+    blocked_by,
+)
 from roamcheck.nodes.values.snapshot import node_class
 
 NEVER_SPENT = {
@@ -48,6 +56,10 @@ def missed_lines(functions: Iterable[HandlerFunction], recorder: Recorder) -> It
         if file != covered[0] or last > covered[1]:
             covered = file, last
             yield Unreached("lines", text, file, first, last)
+
+
+def allowing_keys(budget: FaultBudget) -> list[Names]:
+    return [key for key, limit in budget.limits.items() if limit]
 
 
 class SearchGaps:
@@ -149,20 +161,35 @@ class SearchGaps:
         for budget, action in BUDGET_ACTIONS.items():
             # If delivered messages stay on their channel, each delivery is also a duplication.
             is_implicit = budget == "duplicates" and self.compiler.keeps_delivered
-            if getattr(net, budget) and not self.fired.get("deliver" if is_implicit else action):
+            limit = getattr(net, budget)
+            is_plain = limit and not isinstance(limit, Mapping)  # keys are reported below
+            if is_plain and not self.fired.get("deliver" if is_implicit else action):
                 yield budget, NEVER_SPENT[budget]
             elif Call("", action) in self.cut_off:
                 yield budget, f"{self.bounds} cut off every such fault"
         if net.partitions and not self.is_partition_felt(BY_BUDGET, nodes, nodes):
             yield "partitions", "none had to cross one"
-        if net.disconnects and not self.is_link_disturbed(nodes, nodes):
-            yield "disconnects", "none was on a link that was down"
-        if isinstance(net.crashes, Mapping):
-            for node, count in net.crashes.items():
-                if count and not self.is_crash_felt([node]):
-                    yield f"crashes of {node}", "none arrived while it was down"
-        elif net.crashes and not self.is_crash_felt(nodes):
-            yield "crashes", "none arrived at a node that was down"
+        for keyed in self.compiler.losses, self.compiler.duplicates:
+            cause = LOST if keyed.name == "losses" else DUPLICATED
+            for key in allowing_keys(keyed) if keyed.is_keyed else ():
+                if not any(self.is_disturbed([cause], [u], [v]) for u, v in self.links(keyed, key)):
+                    yield f"{keyed.name} on {keyed.place_text(key)}", NEVER_SPENT[keyed.name]
+        disconnects = self.compiler.disconnects
+        for key in allowing_keys(disconnects):
+            if not any(self.is_link_disturbed([u], [v]) for u, v in self.links(disconnects, key)):
+                where = f" on {disconnects.place_text(key)}" if key else ""
+                yield f"disconnects{where}", "none was on a link that was down"
+        crashes = self.compiler.crashes
+        for key in allowing_keys(crashes):
+            if not self.is_crash_felt([node for node in key or nodes if crashes.limit(node)]):
+                where = f" of {crashes.place_text(key)}" if key else ""
+                moment = "while it" if len(key) == 1 else "at a node that"
+                yield f"crashes{where}", f"none arrived {moment} was down"
+
+    def links(self, budget: FaultBudget, key: Names) -> list[tuple[str, str]]:
+        """Return the pairs of nodes between which this key allows a fault."""
+        pairs = product(self.compiler.nodes, self.compiler.nodes)
+        return [pair for pair in pairs if budget.covers(key, pair) and budget.limit(*pair)]
 
     def idle_moves(self) -> Iterator[tuple[str, str]]:
         """Yield each built-in move that is a fault and affected no message, with the reason."""

@@ -11,12 +11,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from roamcheck.checker.logs.alternatives import alternative_keywords
+from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.system import Deployment, json_digest
 from roamcheck.checker.traces import network_format
 from roamcheck.checker.traces.presenter import NodePresenter
 from roamcheck.checker.traces.trace import Trace, TraceFiles
 from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.model import formats
+from roamcheck.model.compiler.budget import FaultBudget, key_label
 from roamcheck.model.compiler.faults.registry import fault_model
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
@@ -63,12 +65,12 @@ class NetworkSystem(BuildableNetwork):
         return self.network.world
 
     def assumptions(self) -> dict[str, Any]:
-        return {name: json_value(getattr(self.network, name)) for name in ASSUMPTIONS}
+        return {name: json_setting(name, getattr(self.network, name)) for name in ASSUMPTIONS}
 
     def fault_options(self) -> dict[str, Any]:
         """Return the network's fault keywords that differ from their defaults, as JSON."""
         values = {name: getattr(self.network, name) for name in FAULT_OPTIONS}
-        return {name: json_value(v) for name, v in values.items() if v != getattr(Network, name)}
+        return {k: json_setting(k, v) for k, v in values.items() if v != getattr(Network, k)}
 
     def fault_model(self) -> list[str]:
         """Return a phrase for the assumptions about channels, then the phrases for other faults."""
@@ -203,7 +205,8 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
         "network": system.name,
         "set": dict(system.params),
         "world": system.world,
-        "losses": json_value(system.network.losses) if system.overrides_losses else None,
+        "losses": None,
+        **(stored_losses(system.network.losses) if system.overrides_losses else {}),
         # A hash of the model file's path.
         "origin": None if system.project is None else json_digest(system.project.origin)[:16],
         # How duplicate messages are modelled, which changes the model's steps.
@@ -273,11 +276,16 @@ class NetworkDeployment(Deployment):
 
     @property
     def tolerates_loss(self) -> bool:
-        return bool(self.system.network.losses)
+        return bool(FaultBudget(self.system.network, "losses"))
 
     def allowing_losses(self, count: int) -> NetworkSystem:
         system = self.system
-        return system.assuming(losses=count) if count > system.network.losses else system
+        losses = system.network.losses
+        if not isinstance(losses, Mapping):
+            return system.assuming(losses=count) if count > losses else system
+        # A run does not count its losses by link, so each lossy one may have had them all.
+        raised = {key: limit and max(limit, count) for key, limit in losses.items()}
+        return system if raised == losses else system.assuming(losses=raised)
 
     def log_manifest(self) -> tuple[str, str]:
         """Return the name and text of the file that identifies the model in a log folder."""
@@ -287,15 +295,14 @@ class NetworkDeployment(Deployment):
             "network": system.name,
             "set": dict(system.params),
         }
-        # ALL is infinity, which JSON cannot hold.
-        if system.network.losses < ALL:
-            data["losses"] = system.network.losses
+        if system.network.losses != ALL:
+            data |= stored_losses(system.network.losses)
         return LOG_MANIFEST, json.dumps(data) + "\n"
 
     def alternatives(self) -> Iterator[tuple[str, NetworkSystem]]:
         """Yield variants of the system under other assumptions, each after a text of the change."""
         for keywords in alternative_keywords(self.system.network):
-            changes = (f"{name} = {json_value(value)}" for name, value in keywords.items())
+            changes = (f"{name} = {json_setting(name, value)}" for name, value in keywords.items())
             yield " and ".join(changes), self.system.assuming(**keywords)
 
 
@@ -308,6 +315,49 @@ def kept_orders(trace: Trace) -> set[str]:
     # `vectors[0]` is the initial state. A `Snapshot` in it is a frozen class node.
     nodes = (getattr(value, "node", None) for value in trace.vectors[0])
     return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
+
+
+def stored_losses(losses: float | Mapping[Any, float]) -> dict[str, object]:
+    """Return the entry for a loss budget in a trace's header or a log manifest."""
+    if isinstance(losses, Mapping):
+        return {"keyed_losses": json_value([*losses.items()])}
+    return {"losses": json_value(losses)}
+
+
+def read_keyed_losses(path: object, data: Mapping[str, Any]) -> dict[Any, float] | None:
+    """Return the mapping that `stored_losses` wrote, if it wrote one. Raises FileError."""
+    if (entries := data.get("keyed_losses")) is None:
+        return None
+    losses: dict[Any, float] = {}
+    for entry in entries if isinstance(entries, list) else [None]:
+        match entry:
+            case [str() | [str(), str()] as key, int() | "ALL" as count]:
+                losses[key if isinstance(key, str) else (*key,)] = ALL if count == "ALL" else count
+            case _:
+                raise FileError(f'{path}: keyed_losses must be a list such as [[["a", "b"], 1]]')
+    return losses
+
+
+def with_logged_losses(system: NetworkSystem, logged: float | Mapping[Any, float]) -> NetworkSystem:
+    """Return the system with a loss budget that also allows what a run's manifest records."""
+    own = system.network.losses
+    if isinstance(own, Mapping) and isinstance(logged, Mapping):
+        if own.keys() == logged.keys():
+            logged = {key: max(limit, logged[key]) for key, limit in own.items()}
+    elif isinstance(own, Mapping):
+        logged = logged or own
+    elif isinstance(logged, Mapping):
+        logged = max(own, sum(logged.values())) if own else logged
+    else:
+        logged = max(own, logged)
+    return system if logged == own else system.assuming(losses=logged)
+
+
+def json_setting(name: str, value: object) -> object:
+    """Return the value of a `Network` keyword as JSON data."""
+    if isinstance(value, Mapping):
+        value = {key_label(name, key): count for key, count in value.items()}
+    return json_value(value)
 
 
 def json_value(value: object) -> object:

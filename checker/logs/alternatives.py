@@ -32,9 +32,13 @@ def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
     for name in FAULT_BUDGETS:
         budget = getattr(network, name)
         if isinstance(budget, Mapping):
-            yield {name: {node: count + 1 for node, count in budget.items()}}
+            yield {name: {key: count + 1 for key, count in budget.items()}}
         elif 0 < budget < ALL:
             yield {name: budget + 1}
+    for name in ("losses", "duplicates"):  # on the named links first, then on all
+        budget = getattr(network, name)
+        if isinstance(budget, Mapping):
+            yield {name: {key: ALL if count else 0 for key, count in budget.items()}}
     for name, value in ALTERNATIVES.items():
         if getattr(network, name) != value:
             yield {name: value}

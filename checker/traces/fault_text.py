@@ -181,9 +181,9 @@ def format_fault_slot(label: str, value: Any) -> str | None:
     """Format a fault's budget or flag; None for any other slot."""
     kind = label.partition(" ")[0]
     if kind in ("(crashes)", "(partitions)", "(disconnects)"):
-        # Disconnects have one counter and crashes a tuple of them. Partitions have the counter,
-        # then the causes of the current partitions.
-        budgets = [value] if kind == "(disconnects)" else value
+        # A budget has one counter or a tuple of them. Partitions have the counter, then the causes
+        # of the current partitions.
+        budgets = value if isinstance(value, tuple) else [value]
         if kind == "(partitions)":
             budgets = value[:1]
         return f"remaining: {', '.join(map(str, budgets)).replace('inf', 'ALL')}"

@@ -16,7 +16,7 @@ from .trace import Trace
 # The header fields, in either format, that say which model and property a trace belongs to.
 IDENTITY = (
     *("format", "property", "scenario", "protocol", "readings", "assumptions"),
-    *("network", "origin", "set", "world", "losses"),
+    *("network", "origin", "set", "world", "losses", "keyed_losses"),
 )
 
 

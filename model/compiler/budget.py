@@ -1,12 +1,118 @@
-"""The remaining moves and fault budgets of a network, and what each step consumes."""
+"""The remaining moves and fault budgets of a network, and what each step consumes.
+
+A fault happens at a *place*: a loss or duplicate on a channel, a disconnect on a link, a crash at a
+node. A budget is one number for all places, or a mapping whose keys each cover some of them. Every
+key is a limit of its own, so a fault is charged to all keys that cover its place, and needs them
+all to have something left. A place that no key covers is reliable.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 from roamcheck.model.interface import Disabled
-from roamcheck.model.network import ALL
+from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.values.identity import serialized_as
+
+KEYED_BUDGETS = ("losses", "duplicates", "disconnects", "crashes")
+Names = tuple[str, ...]
+Counters = tuple[float, ...]  # what is left of each key, in the order of `FaultBudget.limits`
+
+
+class FaultBudget:
+    """One of a valid network's KEYED_BUDGETS. An *account* is the position of a key in `limits`."""
+
+    def __init__(self, net: Network, name: str) -> None:
+        self.name = name
+        value = getattr(net, name)
+        self.is_keyed = isinstance(value, Mapping)
+        # A plain number has the empty key, which covers every place.
+        limits: dict[Names, float] = {}
+        for key, limit in value.items() if self.is_keyed else [((), value)]:
+            names = self.key(key)
+            limits[names] = min(limit, limits.get(names, ALL))
+        # Sorted, because the order of the counters enters the digests of states.
+        self.limits = dict(sorted(limits.items()))
+
+    def __bool__(self) -> bool:
+        return any(self.limits.values())
+
+    def key(self, names: str | Iterable[str]) -> Names:
+        """Return a key in normal form. Only a channel has a direction; links and groups do not."""
+        if isinstance(names, str):
+            return (names,)
+        return tuple(names if self.name in ("losses", "duplicates") else sorted(names))
+
+    def covers(self, key: Names, place: Sequence[str]) -> bool:
+        if not key:
+            return True
+        if self.name == "crashes":
+            return place[0] in key
+        return key[0] in place if len(key) == 1 else key == self.key(place)
+
+    def accounts(self, *place: str) -> tuple[int, ...]:
+        """Return the accounts that a fault at this place is charged to."""
+        return tuple(n for n, key in enumerate(self.limits) if self.covers(key, place))
+
+    def limit(self, *place: str) -> float:
+        """Return the most faults that can happen at this place."""
+        return min((n for key, n in self.limits.items() if self.covers(key, place)), default=0)
+
+    @property
+    def counters(self) -> Counters:
+        return tuple(self.limits.values())
+
+    @property
+    def initial(self) -> float | Counters:
+        """The value that a state holds at first. A plain number stays one, as digests require."""
+        return self.counters if self.is_keyed else self.counters[0]
+
+    def cost(self, *place: str) -> BudgetCost | None:
+        """Return the cost of a fault at this place, or None if it is unlimited."""
+        finite = tuple(n for n in self.accounts(*place) if self.counters[n] < ALL)
+        return BudgetCost(self.name, accounts=finite) if finite else None
+
+    def stated_limits(self) -> dict[Names, float]:
+        """Return the keys that are worth stating: a limit of 0 only if it restricts another key."""
+        named = {name for key, limit in self.limits.items() if limit for name in key}
+        is_wide = self.name != "crashes" and any(len(k) == 1 and n for k, n in self.limits.items())
+        return {
+            key: limit
+            for key, limit in self.limits.items()
+            if limit or not named.isdisjoint(key) or (is_wide and len(key) == 1)
+        }
+
+    def place_text(self, key: Names) -> str:
+        """Return what a key covers, such as "the link ap→phone"."""
+        if self.name == "crashes":
+            return " or ".join(filter(None, (", ".join(key[:-1]), key[-1])))
+        if len(key) == 1:
+            return f"the links of {key[0]}"
+        if self.name == "disconnects":
+            return f"the link between {key[0]} and {key[1]}"
+        return f"the link {key[0]}→{key[1]}"
+
+
+def charged(remaining: Any, accounts: Sequence[int]) -> float | Counters | None:
+    """Return a number, or `Counters`, after one fault; None if an account is used up."""
+    if not isinstance(remaining, tuple):
+        return remaining - 1 if remaining else None
+    if not all(remaining[account] for account in accounts):
+        return None
+    return tuple(left - (account in accounts) for account, left in enumerate(remaining))
+
+
+def key_label(budget: str, key: Any) -> str:
+    """Return a key as the text that stands for it in JSON: "phone", "ap→phone" or "w0,w1"."""
+    if isinstance(key, str):
+        return key
+    if isinstance(key, frozenset):
+        key = sorted(map(str, key))
+    elif not isinstance(key, tuple):  # the network has yet to be validated
+        return str(key)
+    return ("→" if budget in ("losses", "duplicates") else ",").join(map(str, key))
 
 
 @serialized_as("Left")
@@ -16,8 +122,8 @@ class NetworkBudget:
 
     moves: tuple[int, ...]
     at_most: float = ALL
-    losses: float = 0
-    duplicates: float = 0
+    losses: float | Counters = 0
+    duplicates: float | Counters = 0
     early: float = 0
 
 
@@ -25,21 +131,22 @@ class NetworkBudget:
 class BudgetCost:
     """The cost of a step: a move by index, or one unit of a budget by name.
 
-    `after` is the index of a move that must happen first.
+    `after` is the index of a move that must happen first. `accounts` are those of a `FaultBudget`.
     """
 
     resource: int | str
     after: int | None = None
+    accounts: tuple[int, ...] = (0,)
 
     def __call__(self, budget: NetworkBudget) -> NetworkBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
         # A Disabled states the condition that is required. `budget.moves` lists the moves that
         # have yet to happen.
         if isinstance(self.resource, str):
-            remaining = getattr(budget, self.resource)
-            if not remaining:
+            remaining = charged(getattr(budget, self.resource), self.accounts)
+            if remaining is None:
                 return Disabled(f"the `{self.resource}` budget is not used up")
-            return replace(budget, **{self.resource: remaining - 1})
+            return replace(budget, **{self.resource: remaining})
         if self.resource not in budget.moves:
             return Disabled("the move has not happened yet")
         if self.after in budget.moves:
@@ -48,4 +155,6 @@ class BudgetCost:
 
     def is_independent_of(self, other: BudgetCost) -> bool:
         """Return whether neither cost changes a part of the budget that the other reads."""
-        return self.resource not in (other.resource, other.after) and self.after != other.resource
+        if self.resource == other.resource:
+            return set(self.accounts).isdisjoint(other.accounts)
+        return self.resource != other.after and self.after != other.resource

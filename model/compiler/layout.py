@@ -54,7 +54,9 @@ class LinkPolicy:
     synchronous: frozenset[Channel]  # these deliver in the step that sends
     returns_in_flight: bool  # a disconnect passes the messages in flight to their sender
     reports_losses: bool = False  # a lost message is passed to its sender in the same step
-    has_unlimited_losses: bool = False  # delivery must then be strongly fair
+    unlimited_losses: frozenset[Channel] = frozenset()  # delivery on these is strongly fair
+    # Unordered channels with unlimited duplicates, on which one copy of a message is enough.
+    set_channels: frozenset[Channel] = frozenset()
     has_dialling: bool = False  # nodes may send Open and Close
 
 
@@ -235,6 +237,10 @@ class NodeLayout(ABC):
         """Called when a fault drops, returns or holds up a message, or a request for a link."""
         if self.recorder is not None:
             self.recorder.disturbed.add((cause, sender, receiver))
+
+    def may_lose(self, sender: str, receiver: str) -> bool:
+        """Return whether a loss rate that is injected into a run applies to this channel."""
+        return True
 
     def on_waiting_reconnect(self, node_name: str) -> None:
         """Called when a node cannot open a link because an end has not noticed the old one fail."""

@@ -121,7 +121,7 @@ class NetworkCompiler(NetworkLayout):
         `net.under_way`. The last two are detected during the search (`observe_channels`).
         """
         net = self.net
-        if not self.channels_are_sets or EXPLICIT in self.branch_limits:
+        if not self.policy.set_channels or EXPLICIT in self.branch_limits:
             return False
         observers = (net.at_rest, net.at_last, net.leads_to, net.rests, self.breakable_links)
         return PERSISTENT in self.branch_limits or not (any(observers) or net.capacity < ALL)
@@ -139,7 +139,6 @@ class NetworkCompiler(NetworkLayout):
 
     def steps(self) -> Iterator[Step]:
         """Yield all steps, in a fixed order."""
-        net = self.net
         for channel in self.channels:
             yield from self.factory.deliver(channel)
         # Undelivered messages go back to their sender's `returned` handler.
@@ -157,12 +156,12 @@ class NetworkCompiler(NetworkLayout):
                 yield from self.relink(name)
         yield from self.move_steps()
         for channel in self.channels:
-            if net.losses:
-                yield from self.factory.lose(channel, self.budget_cost("losses"))
+            if self.losses.limit(*channel):
+                yield from self.factory.lose(channel, self.losses.cost(*channel))
             # If delivered messages stay on their channel, plain delivery already repeats them.
-            if net.duplicates and not self.keeps_delivered:
+            if self.duplicates.limit(*channel) and not self.factory.keeps_messages(channel):
                 yield from self.factory.deliver(
-                    channel, duplicate=True, cost=self.budget_cost("duplicates")
+                    channel, duplicate=True, cost=self.duplicates.cost(*channel)
                 )
         for fault in self.faults:
             yield from fault.steps(self.factory)

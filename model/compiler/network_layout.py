@@ -27,7 +27,7 @@ from roamcheck.model.network import (
     Walk,
 )
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.lint import accepted_warnings
+from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
@@ -42,9 +42,9 @@ from roamcheck.nodes.values.identity import (
     node_identity,
 )
 from roamcheck.nodes.values.set_order import call_order_free
-from roamcheck.nodes.values.snapshot import is_snapshot
+from roamcheck.nodes.values.snapshot import is_snapshot, node_class
 
-from .budget import NetworkBudget
+from .budget import FaultBudget, NetworkBudget
 from .channels import append_distinct, append_unordered
 from .dialling import enqueue
 from .execution import StepExecution
@@ -74,6 +74,7 @@ from .validation import (
 T = TypeVar("T")
 MAX_REACTIONS = 10_000  # memoized handler calls
 MONITOR_EVENTS = {"sent", "arrived", "noted"}
+DIAL_EVENTS = ("opened", "open_failed", "link_up")
 WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
 
 
@@ -93,6 +94,10 @@ class NetworkLayout(NodeLayout):
         self.net = net
         self.guards = NetworkGuards(net)
         self.initial_nodes = validate_network(net)
+        self.losses = FaultBudget(net, "losses")
+        self.duplicates = FaultBudget(net, "duplicates")
+        self.disconnects = FaultBudget(net, "disconnects")
+        self.crashes = FaultBudget(net, "crashes")
         # Memoized handler calls: by input, each outcome as (new state, sends).
         self.reactions: dict[tuple[object, ...], tuple[tuple[NodeState, Any], ...]] = {}
         # For each one-time move, `predecessors` has the index of the move that it must follow.
@@ -111,14 +116,17 @@ class NetworkLayout(NodeLayout):
         opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
         closed = [(walk.who, walk.leaves) for walk in walks if walk.leaves]
         has_function_moves = not all(isinstance(move, Move) for move in moves)
+        # This ignores `has_dialling`, which `run` always sets, so that all commands refuse alike.
+        self.require_possible_keys(
+            adjacency(nodes, all_links if has_function_moves else [*links, *opened])
+        )
         if has_dialling or has_function_moves:  # either can change any link
             opened = closed = all_links
         # By node: its initial neighbours, and all that it can ever have. Both include itself.
         self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
         self.possible_peers = adjacency(nodes, [*links, *opened])
-        failing = self.possible_links(self.participants) if net.disconnects else []
         # Both directions of each link that a move, a node or the `disconnects` budget can break.
-        self.breakable_links = both_directions([*closed, *failing])
+        self.breakable_links = both_directions([*closed, *self.failing_links()])
         # The optional semantics that this network uses, and the initial values of their slots.
         self.faults = [kind(self) for kind in self.fault_types if kind.is_used(net)]
         self.fault_slots = {name: v for fault in self.faults for name, v in fault.slots().items()}
@@ -135,12 +143,15 @@ class NetworkLayout(NodeLayout):
         monitors = [
             n for n in nodes if self.has_handler(n, "sent") or self.has_handler(n, "arrived")
         ]
+        ends = [(u, v) for u in nodes for v in self.possible_peers[u]]
+        repeating = frozenset(end for end in ends if self.duplicates.limit(*end) == ALL)
         policy = LinkPolicy(
             is_fifo=net.order == "fifo",
             synchronous=both_directions(net.at_once),
             returns_in_flight=True,
             reports_losses=net.loss_told,
-            has_unlimited_losses=net.losses == ALL,
+            unlimited_losses=frozenset(end for end in ends if self.losses.limit(*end) == ALL),
+            set_channels=repeating if net.order == "any" else frozenset(),
             has_dialling=has_dialling,
         )
         super().__init__(nodes, self.slot_names(nodes, policy), policy, monitors)
@@ -158,6 +169,11 @@ class NetworkLayout(NodeLayout):
     def possible_links(self, nodes: Iterable[str]) -> list[Channel]:
         """Return each pair of these nodes that can ever be linked, in one direction."""
         return [(u, v) for u, v in combinations(nodes, 2) if v in self.possible_peers[u]]
+
+    def failing_links(self) -> list[Channel]:
+        """Return the links that the `disconnects` budget can break, in one direction."""
+        links = self.possible_links(self.participants) if self.disconnects else []
+        return [link for link in links if self.disconnects.limit(*link)]
 
     def slot_names(self, nodes: Collection[str], policy: LinkPolicy) -> list[SlotName]:
         """Return the slots that the network needs, in the order of the state vector.
@@ -179,7 +195,8 @@ class NetworkLayout(NodeLayout):
         channels = [end for end in ends if end[1] in receivers and end not in unbuffered]
         returns = [c for c in channels if c in half_open and self.has_handler(c[0], "returned")]
         # A budget of 0 or ALL (unlimited) never changes, so it needs no slot.
-        budgets = (net.at_most if self.may else 0, net.losses, net.duplicates, net.early)
+        faults = (*self.losses.counters, *self.duplicates.counters)
+        budgets = (net.at_most if self.may else 0, *faults, net.early)
         return [
             *nodes,
             *channels,
@@ -192,10 +209,51 @@ class NetworkLayout(NodeLayout):
             *([ORIGIN] if self.origin_nodes else []),
         ]
 
-    @property
-    def channels_are_sets(self) -> bool:
-        """Whether a channel holds each message once, as unlimited unordered duplicates allow."""
-        return self.net.duplicates == ALL and self.net.order == "any"
+    def may_lose(self, sender: str, receiver: str) -> bool:
+        return not self.losses.is_keyed or bool(self.losses.limit(sender, receiver))
+
+    def require_possible_keys(self, peers: Mapping[str, Collection[str]]) -> None:
+        """Raise ModelError for a key of a budget that covers no channel or link.
+
+        `peers` holds the neighbours that each node has at first or can get through a move.
+        """
+        for budget in self.losses, self.duplicates, self.disconnects:
+            for key in budget.limits if budget.is_keyed else ():
+                places = [(u, v) for u in peers for v in peers if budget.covers(key, (u, v))]
+                obstacles = [self.fault_obstacle(budget.name, u, v, peers) for u, v in places]
+                if all(obstacles):
+                    is_node = len(key) == 1
+                    reason = f"{key[0]} has no link that can fail" if is_node else obstacles[0]
+                    raise ModelError(f"{budget.name}[{key[0] if is_node else key!r}]: {reason}")
+
+    def fault_obstacle(
+        self, budget: str, u: str, v: str, peers: Mapping[str, Collection[str]]
+    ) -> str | None:
+        """Return why the budget's fault can never happen from u to v, or None if it may."""
+        if v not in peers[u] and not (self.may_dial(u) or self.may_dial(v)):
+            return f"{u} and {v} are never linked; correct the key, or add the link"
+        if budget == "disconnects":
+            if u == v:
+                return "a node cannot be disconnected from itself; name two nodes"
+            monitors = [name for name in (u, v) if name not in self.participants]
+            return f"{monitors[0]} is a monitor, which faults spare" if monitors else None
+        if (u, v) in both_directions(self.net.synchronous):
+            return "a synchronous link delivers each message once; make it an ordinary link"
+        # A node may gain the handler with another class.
+        if not self.has_handler(v, "receive") and "__class__" not in self.mentions(v):
+            return f"{v} has no receive handler; a channel is written (sender, receiver)"
+        return None
+
+    def mentions(self, name: str) -> Mentions:
+        """Return the names in a node's code."""
+        nodes = [nodes[name] for nodes in self.initial_nodes]
+        return Mentions(*map(node_class, nodes), *(n for n in nodes if not is_snapshot(n)))
+
+    def may_dial(self, name: str) -> bool:
+        """Return whether a node shows any sign of opening links. Only a search could be sure."""
+        handles_links = any(self.has_handler(name, event) for event in DIAL_EVENTS)
+        mentions = self.mentions(name)
+        return handles_links or "open" in mentions or "Open" in mentions
 
     # ---- initial states --------------------------------------------------------------------------
 
@@ -217,8 +275,8 @@ class NetworkLayout(NodeLayout):
         budget = NetworkBudget(
             moves=moves,
             at_most=net.at_most,
-            losses=net.losses,
-            duplicates=net.duplicates,
+            losses=self.losses.initial,
+            duplicates=self.duplicates.initial,
             early=early,
         )
         # The slots that are equal in all initial states. Queues start empty, and no link has an
@@ -495,6 +553,8 @@ class NetworkLayout(NodeLayout):
         append = append_to_channel if name in self.channels else extend
         if isinstance(name, str):
             append = partial(self.append_to_node, name)
+        elif name in self.channels and name in self.policy.set_channels:
+            append = partial(append_distinct, append)
         elif has_tag(name, "wish"):
             append = enqueue
         for fault in self.faults:
@@ -505,8 +565,6 @@ class NetworkLayout(NodeLayout):
     def slot_specs(self) -> tuple[SlotSpec, ...]:
         """Each slot's label, append function and text for being empty, in state order."""
         append: Callable[..., Value] = extend if self.policy.is_fifo else append_unordered
-        if self.channels_are_sets:
-            append = partial(append_distinct, append_unordered)
         return tuple(
             SlotSpec(slot_label(name), self.append_function(name, append), nonempty_guard(name))
             for name in self.names

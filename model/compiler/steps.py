@@ -29,7 +29,7 @@ from roamcheck.model.network import (
     Change,
     PermanentReason,
 )
-from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN
+from roamcheck.nodes.recording import DUPLICATED, LINK_DOWN, LOST, RECEIVER_DOWN
 from roamcheck.nodes.values.identity import ExactTuple, distinct, is_same, memoize
 
 from .branching import NO_DEFERRAL, EffectCache, NodeAction, Outcomes
@@ -75,8 +75,8 @@ def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabl
 class StepFactory:
     """Creates steps over a layout, and collects their dynamic footprints.
 
-    With `keeps_delivered`, a message stays on its channel and can be delivered again. With
-    an `effect_cache`, the steps of an unordered channel share their effects on a message.
+    With `keeps_delivered`, a message stays on one of the `set_channels` and can be delivered again.
+    With an `effect_cache`, the steps of an unordered channel share their effects on a message.
     """
 
     def __init__(
@@ -132,7 +132,8 @@ class StepFactory:
         key = f"{action}{arguments}{self.labels[action, arguments]}"
         keys = key, narrowed_key or key
         branching = NodeAction(self.layout, action, act, footprint, limit, keys, self.effect_cache)
-        is_fair_loss = action == "lose" and self.policy.has_unlimited_losses
+        ends = tuple(value for _, value in arguments[:2])  # the channel of a loss or delivery
+        is_fair_loss = action == "lose" and ends in self.policy.unlimited_losses
         # A message's class does not depend on its position in an unordered channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
@@ -158,8 +159,12 @@ class StepFactory:
                 serves=source,
                 fairness_class=partial(fairness_class, choice),
                 is_fair_loss=is_fair_loss,
-                needs_effect=action == "deliver" and self.keeps_delivered,
+                needs_effect=action == "deliver" and self.keeps_messages(ends),
             )
+
+    def keeps_messages(self, channel: tuple[str, ...]) -> bool:
+        """Return whether an ordinary delivery leaves its message on the channel."""
+        return self.keeps_delivered and channel in self.policy.set_channels
 
     def footprint(self, accesses: Accesses, takes: SlotName | None = None) -> Footprint:
         """Return the indices of the slots that a step reads, appends to and dequeues (`takes`).
@@ -206,14 +211,16 @@ class StepFactory:
         With `duplicate`, the message also stays in flight.
         """
         u, v = channel
-        keeps_message = duplicate or self.keeps_delivered
+        keeps_message = duplicate or self.keeps_messages(channel)
         takes_head = self.policy.is_fifo and not duplicate
         # A reliable FIFO channel has one fairness obligation; any other has one per message.
-        is_one_class = takes_head and not self.policy.has_unlimited_losses
+        is_one_class = takes_head and channel not in self.policy.unlimited_losses
 
         def act(slots: SlotValues, item: Any) -> Sequence[Outcome | Disabled]:
             if isinstance(arrival := self.arrive(slots, channel, item), Disabled):
                 return [arrival]
+            if keeps_message:
+                self.layout.on_disturbed(DUPLICATED, u, v)
             execution = self.layout.begin_step(slots)
             # The engine dequeues only a FIFO head. Any other message is removed by an append.
             if not takes_head and not keeps_message:
@@ -294,6 +301,7 @@ class StepFactory:
         ) -> list[Outcome]:
             if not is_ready(item):  # in timed mode, its minimum latency has not passed
                 return []
+            self.layout.on_disturbed(LOST, u, v)
             message = payload(item)
             if not is_reported and not self.layout.faults:  # nothing reacts to the loss
                 # The message is the fairness key, and no handler is called.

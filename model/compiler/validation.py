@@ -33,6 +33,7 @@ from roamcheck.nodes.outcomes import require_hashable
 from roamcheck.nodes.values.identity import attributes, mark_constant_node
 from roamcheck.nodes.values.snapshot import Snapshot
 
+from .budget import KEYED_BUDGETS, FaultBudget
 from .durations import parse_duration
 from .guards import property_functions
 
@@ -164,7 +165,7 @@ def validate_keywords(net: Network) -> None:
             raise ModelError(f"{name}={getattr(net, name)!r}: choose from {', '.join(choices)}")
     for name in BUDGETS:
         value = getattr(net, name)
-        if not is_budget(value):
+        if name not in KEYED_BUDGETS and not is_budget(value):
             raise ModelError(f"{name} must be a non-negative integer or ALL, got {value!r}")
     for name in (
         *NETWORK_LISTS,
@@ -263,15 +264,10 @@ def is_budget(value: object) -> bool:
 
 def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
     """Yield an error for each invalid value or combination. May also raise ModelError."""
-    budgets = {"partitions": net.partitions, "disconnects": net.disconnects}
-    if isinstance(net.crashes, Mapping):
-        yield from unknown_nodes("crashes", net.crashes, nodes)
-        budgets |= {f"crashes[{node!r}]": count for node, count in net.crashes.items()}
-    else:
-        budgets["crashes"] = net.crashes
-    for name, value in budgets.items():
-        if not is_budget(value):
-            yield f"{name} must be a non-negative integer or ALL, got {value!r}"
+    for name in KEYED_BUDGETS:
+        yield from keyed_budget_errors(name, getattr(net, name), nodes)
+    if not is_budget(net.partitions):
+        yield f"partitions must be a non-negative integer or ALL, got {net.partitions!r}"
     if not is_budget(net.capacity) or not net.capacity:
         yield f"capacity must be a positive integer or ALL, got {net.capacity!r}"
     if net.latency is not None:
@@ -282,6 +278,24 @@ def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
         if isinstance(move, Partition):
             yield from partition_errors(move, nodes)
     yield from combination_errors(net)
+
+
+def keyed_budget_errors(name: str, budget: object, nodes: Collection[str]) -> Iterator[str]:
+    """Yield an error for each invalid key or count of a budget that may be a mapping."""
+    if not isinstance(budget, Mapping):
+        if not is_budget(budget):
+            yield f"{name} must be a non-negative integer or ALL, or a dict of them, got {budget!r}"
+        return
+    for key, count in budget.items():
+        names = [*key] if isinstance(key, tuple | frozenset) else [key]
+        yield from unknown_nodes(name, names, nodes)
+        if name == "crashes":
+            if not names or len({*names}) < len(names):
+                yield f"crashes[{key!r}]: a group must name at least one node, and each only once"
+        elif not isinstance(key, str) and not (isinstance(key, tuple) and len(key) == 2):
+            yield f"{name}[{key!r}]: a key must be a node or a pair (sender, receiver)"
+        if not is_budget(count):
+            yield f"{name}[{key!r}] must be a non-negative integer or ALL, got {count!r}"
 
 
 def unknown_nodes(where: object, names: Collection[object], nodes: Collection[str]) -> list[str]:
@@ -307,8 +321,8 @@ def combination_errors(net: Network) -> Iterator[str]:
         reliable = "a connection delivers each message once and in order; use disconnects"
         has_functions = not all(isinstance(move, Move) for move in moves)
         for name, is_used, reason in (
-            ("losses", net.losses, reliable),
-            ("duplicates", net.duplicates, reliable),
+            ("losses", FaultBudget(net, "losses"), reliable),
+            ("duplicates", FaultBudget(net, "duplicates"), reliable),
             ('order="any"', net.order == "any", reliable),
             ('world="ideal"', net.world == "ideal", "each end notices a failure on its own"),
             ("function moves", has_functions, "use LinkUp, LinkDown, Walk or Partition"),
@@ -320,5 +334,5 @@ def combination_errors(net: Network) -> Iterator[str]:
         yield "synchronous cannot be combined with partitions: a synchronous link cannot be blocked"
     if net.latency is not None and net.early_timeouts:
         yield "latency cannot be combined with early_timeouts: durations decide when timers fire"
-    if net.latency is not None and net.duplicates == ALL:
+    if net.latency is not None and ALL in FaultBudget(net, "duplicates").counters:
         yield "latency cannot be combined with duplicates=ALL: give a finite number"

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
 
+from roamcheck.model.compiler.budget import FaultBudget, Names
 from roamcheck.model.compiler.durations import MICROSECONDS, parse_duration
 from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
@@ -40,8 +40,8 @@ class FaultState:
 
     def __init__(self, layout: NodeLayout) -> None:
         self.net = layout.net if isinstance(layout, NetworkLayout) else None  # None: a scenario
-        # Uses so far, by (budget name, node). The node is "" for a shared budget.
-        self.spent = Counter[tuple[str, str]]()
+        # Uses so far, by the name of a budget and one of its keys.
+        self.spent = Counter[tuple[str, Names]]()
         self.recovering = set[str]()  # the nodes that crashed under the budget
         self.partitions: dict[str, set[Channel]] = {}  # by fault, because they heal separately
 
@@ -54,13 +54,16 @@ class FaultState:
         """Return whether a partition blocks either direction between two nodes."""
         return not self.blocked.isdisjoint([(u, v), (v, u)])
 
-    def account(self, effect: object, fault: str) -> tuple[tuple[str, str], float]:
-        """Return the key in `spent` that a budgeted fault is charged to, and its limit."""
-        limit = getattr(self.net, fault)
-        # A crash budget may be given per node. Any other is shared, under the node name "".
-        if isinstance(effect, Crash) and isinstance(limit, Mapping):
-            return (fault, effect.who), limit.get(effect.who, 0)
-        return (fault, ""), limit
+    def accounts(self, effect: object, fault: str) -> dict[tuple[str, Names], float]:
+        """Return the keys in `spent` that a budgeted fault is charged to, with their limits."""
+        assert self.net is not None
+        budget = FaultBudget(self.net, fault)
+        place: Names = ()  # a partition has none
+        if isinstance(effect, Crash):
+            place = (effect.who,)
+        elif isinstance(effect, Change):
+            place = effect.cuts[0]
+        return {(fault, key): n for key, n in budget.limits.items() if budget.covers(key, place)}
 
     def allows(self, effect: object, fault: str) -> bool:
         """Return whether the budgets and the current partitions permit an effect.
@@ -81,8 +84,8 @@ class FaultState:
             case Change() if fault == TIMEOUT:
                 # A timeout cuts exactly one link.
                 return self.separates(*effect.cuts[0])
-        key, limit = self.account(effect, fault)
-        return self.spent[key] < limit
+        limits = self.accounts(effect, fault)
+        return bool(limits) and all(self.spent[key] < limit for key, limit in limits.items())
 
     def record(self, effect: object, fault: str) -> None:
         """Record that an effect has happened.
@@ -100,4 +103,4 @@ class FaultState:
             case Crash(who) if fault:
                 self.recovering.add(who)
         if fault not in ("", TIMEOUT) and not isinstance(effect, Heal | Restart):
-            self.spent[self.account(effect, fault)[0]] += 1
+            self.spent.update(self.accounts(effect, fault).keys())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any
@@ -188,8 +188,8 @@ def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
     net = compiler.net
     convert = partial(network_runtime_move, compiler, cost=None)
     nodes = [name for name in compiler.participants if name not in compiler.monitors]
-    for name, budget in net.crashes.items() if isinstance(net.crashes, Mapping) else ():
-        if budget and name not in nodes:
+    for name in compiler.nodes if compiler.crashes.is_keyed else ():
+        if compiler.crashes.limit(name) and name not in nodes:
             raise ModelError(f"crashes names the monitor {name}, which `run` cannot crash")
     for name in nodes if net.crashes else ():
         yield replace(convert(Crash(name), StepKind.MAY), fault="crashes")
@@ -200,7 +200,7 @@ def fault_moves(compiler: NetworkCompiler) -> Iterator[RuntimeMove]:
         yield replace(convert(Heal(), StepKind.ENVIRONMENT), fault="partitions")
     for link in compiler.possible_links(nodes):
         cut = Change(cuts=[link])
-        if net.disconnects:
+        if compiler.disconnects.limit(*link):
             yield replace(fixed_move("disconnect", link, cut, StepKind.MAY), fault="disconnects")
         if uses_tcp(compiler):
             yield replace(fixed_move(TIMEOUT, link, cut, StepKind.PROTOCOL), fault=TIMEOUT)

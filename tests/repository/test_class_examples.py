@@ -57,6 +57,8 @@ def test_class_version_has_the_published_state_count(name, params, states):
         ("mqtt_takeover", {}, "online"),
         ("mqtt_takeover", {"fixed": True, "disconnects": 3}, None),
         ("mqtt_takeover", {"transport": "link"}, None),
+        ("roaming", {}, None),
+        ("roaming", {"resequence": False, "drops": 0}, "in_order"),
         ("lease", {}, "exclusive"),
         ("lease", {"margin": 1}, "exclusive"),
         ("lease", {"margin": 2}, None),
@@ -71,6 +73,12 @@ def test_fault_model_example_has_the_documented_verdict(name, params, violated):
     result = check_example(f"classes/{name}", **params)
     failed = {prop: result[prop].status for prop in result if result[prop].status != "holds"}
     assert failed == ({violated: "violated"} if violated else {})
+
+
+@integration
+def test_roaming_needs_reliable_wires():
+    system = load(EXAMPLES / "classes/roaming.py", params={"packets": 1}, losses=1)
+    check(system).assert_violated("all_played")
 
 
 @integration

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from functools import partial
 from inspect import getclosurevars, isfunction
+from itertools import product
 from typing import Any
 
+from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.channels import append_unordered
 from roamcheck.model.compiler.faults.crashes import REMAINING as CRASHES
+from roamcheck.model.compiler.faults.disconnects import REMAINING as DISCONNECTS
 from roamcheck.model.compiler.layout import BUDGET, ORIGIN, RestartOrigin, SlotName
 from roamcheck.model.compiler.network_layout import NetworkLayout, slot_label
 from roamcheck.model.compiler.text import stable_str
@@ -29,9 +32,9 @@ class Automorphism:
     """A swap, applied to whole states. Raises ModelError unless it maps the network to itself."""
 
     def __init__(self, layout: NetworkLayout, swap: Swap) -> None:
-        """Match each link, move, crash counter, slot and initial state with its renamed one.
+        """Match each link, move, fault counter, slot and initial state with its renamed one.
 
-        `moves`, `accounts` (the crash counters) and `slots` map an index to that of its image.
+        `moves`, `accounts` (by budget) and `slots` map an index to that of its image.
         `origins` does so for the initial states to which restarted nodes return.
         """
         self.layout = layout
@@ -47,18 +50,26 @@ class Automorphism:
         # These moves need counterparts too, but no state refers to them by index.
         for repeatable in (net.may, net.settles):
             self.match([[move] for move in repeatable])
-        self.accounts = self.match_crash_budgets()
+        budgets = layout.losses, layout.duplicates, layout.disconnects, layout.crashes
+        self.accounts = {budget.name: self.match_accounts(budget) for budget in budgets}
         self.slots = [*map(self.slot_image, layout.names)]
         self.match_initial_states()
 
     def value(self, slot: int, value: Any) -> Any:
         """Return the image of a slot's value, which belongs in `self.slots[slot]`."""
         name = self.layout.names[slot]
-        # Three slots refer to moves, crash counters or initial states by index, not by name.
+        # These slots refer to moves, fault counters or initial states by index, not by name.
         if name == BUDGET:
-            return replace(value, moves=tuple(sorted(self.moves[move] for move in value.moves)))
+            return replace(
+                value,
+                moves=tuple(sorted(self.moves[move] for move in value.moves)),
+                losses=self.counters("losses", value.losses),
+                duplicates=self.counters("duplicates", value.duplicates),
+            )
         if name == CRASHES:
-            return tuple(value[account] for account in self.accounts)
+            return self.counters("crashes", value)
+        if name == DISCONNECTS:
+            return self.counters("disconnects", value)
         if name == ORIGIN:
             return self.origins[value]
         image = self.swap(value)
@@ -90,21 +101,30 @@ class Automorphism:
                     example = f"{keyword} has {pair}, but not {self.swap(pair)}"
                     raise asymmetry(self.swap, example, UNIFORM_HINT)
 
-    def match_crash_budgets(self) -> list[int]:
-        """Return the permutation of the counters in the crash budget.
+    def match_accounts(self, budget: FaultBudget) -> list[int]:
+        """Return the permutation of a budget's counters.
 
-        A plain number is one counter for all nodes. A mapping has one per node, sorted by name. A
-        zero counter stays in place, since the other node may be absent from the mapping.
+        Raises SymmetryUnavailable if the budget tells the swapped nodes apart.
         """
-        crashes = self.layout.net.crashes
-        swap = self.swap
-        if not isinstance(crashes, Mapping):
+        if not budget.is_keyed:
             return [0]
-        # The two swapped nodes must be allowed equally many crashes.
-        if len({crashes.get(name, 0) for name in swap.names}) > 1:
-            raise asymmetry(swap, f"crashes={dict(crashes)}", UNIFORM_HINT)
-        names = sorted(crashes)
-        return [names.index(swap(name) if crashes[name] else name) for name in names]
+        limits = budget.limits
+        # A zero counter stays in place, since its image may be absent. Such a key only makes places
+        # reliable, so those are compared instead.
+        images = [budget.key(self.swap(key)) if limit else key for key, limit in limits.items()]
+        places = product(self.layout.nodes, repeat=1 if budget.name == "crashes" else 2)
+        if [*map(limits.get, images)] != [*limits.values()] or any(
+            budget.limit(*place) != budget.limit(*self.swap(place)) for place in places
+        ):
+            a, b = sorted(self.swap.names)
+            raise SymmetryUnavailable(f"{budget.name} tells {a} and {b} apart")
+        return [*map([*limits].index, images)]
+
+    def counters(self, budget: str, value: Any) -> Any:
+        """Return the image of what remains of a budget: a number, or one for each key."""
+        if not isinstance(value, tuple):
+            return value
+        return tuple(value[account] for account in self.accounts[budget])
 
     def match(self, sequences: Sequence[Sequence[Any]]) -> list[int]:
         """Pair each sequence of moves with its image; return the permutation of all the moves."""

@@ -83,6 +83,8 @@ class Fault(ABC):
 
 def at_most(budget: float, singular: str, plural: str) -> str:
     """Return a budget in words, such as "at most 1 crash"."""
+    if not budget:
+        return f"no {plural}"
     if budget == ALL:
         return f"any number of {plural}"
     return f"at most {budget} {singular if budget == 1 else plural}"

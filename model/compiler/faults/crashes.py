@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 
+from roamcheck.model.compiler.budget import FaultBudget, charged
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.compiler.moves import move_accesses, move_outcomes
@@ -14,7 +15,7 @@ from roamcheck.model.network import Crash, Network, Restart
 
 from .base import Fault, at_most, used_up
 
-REMAINING = ("crashes",)  # a tuple: one total, or one number for each named node
+REMAINING = ("crashes",)  # a tuple: one total, or one number for each key
 
 
 def recovering(node: str) -> SlotName:
@@ -25,44 +26,36 @@ def recovering(node: str) -> SlotName:
 class Crashes(Fault):
     @staticmethod
     def is_used(net: Network) -> bool:
-        return any(net.crashes.values()) if isinstance(net.crashes, Mapping) else bool(net.crashes)
+        return bool(FaultBudget(net, "crashes"))
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
-        # `crashes` is a count per node, or one total, which gets the empty name here.
-        budgets = net.crashes if isinstance(net.crashes, Mapping) else {"": net.crashes}
+        budget = FaultBudget(net, "crashes")
         counts = " and ".join(
-            at_most(count, "crash", "crashes") + (f" of {node}" if node else "")
-            for node, count in sorted(budgets.items())
-            if count
+            at_most(count, "crash", "crashes") + (f" of {budget.place_text(key)}" if key else "")
+            for key, count in budget.stated_limits().items()
         )
-        each = "each " if sum(budgets.values()) > 1 else ""
+        each = "each " if sum(budget.counters) > 1 else ""
         return f"{counts}, {each}followed by a restart"
 
-    def accounts(self) -> dict[str, int]:
-        """Return the nodes that may crash, each with its position in REMAINING.
-
-        REMAINING is the slot with the tuple of crashes left. If the budget is one total, all nodes
-        share position 0.
-        """
-        crashes = self.net.crashes
-        if isinstance(crashes, Mapping):
-            return {node: n for n, node in enumerate(sorted(crashes)) if crashes[node]}
-        return dict.fromkeys(self.layout.participants, 0)
+    def crashing_nodes(self) -> list[str]:
+        """Return the nodes that may crash. A monitor does so only if a key names it."""
+        budget = self.layout.crashes
+        if not budget.is_keyed:
+            return self.layout.participants
+        return [node for node in sorted(self.layout.initial_nodes[0]) if budget.limit(node)]
 
     def slots(self) -> Mapping[SlotName, Value]:
-        """Return the remaining budget (one total, or one per node) and a crashed flag per node."""
-        crashes = self.net.crashes
-        totals = map(crashes.get, sorted(crashes)) if isinstance(crashes, Mapping) else [crashes]
-        return {REMAINING: tuple(totals), **dict.fromkeys(map(recovering, self.accounts()), False)}
+        """Return the remaining budget, and a crashed flag per node."""
+        flags = dict.fromkeys(map(recovering, self.crashing_nodes()), False)
+        return {REMAINING: self.layout.crashes.counters, **flags}
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
         """Yield an optional crash and a fair restart for each node that may crash."""
-        for node, account in self.accounts().items():
+        for node in self.crashing_nodes():
             arguments = (("who", node), ("budget", "crashes"))
             reads, appends = move_accesses(self.layout, Crash(node))
-            # `account` is the node's position in REMAINING, the slot with the crashes left.
-            crash = partial(self.crash, factory, node, account)
+            crash = partial(self.crash, factory, node)
             accesses = [REMAINING, *reads], appends
             yield from factory.make_steps("crash", arguments, StepKind.MAY, crash, accesses)
             yield from factory.make_steps(
@@ -74,15 +67,14 @@ class Crashes(Fault):
             )
 
     def crash(
-        self, factory: StepFactory, node: str, account: int, slots: SlotValues, _: object
+        self, factory: StepFactory, node: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
-        """Crash a node, and charge the position `account` of the remaining budget."""
-        if not slots[REMAINING][account]:
+        """Crash a node, and charge the remaining budget."""
+        remaining = charged(slots[REMAINING], self.layout.crashes.accounts(node))
+        if remaining is None:
             return iter([used_up("crashes")])
-        remaining = list(slots[REMAINING])
-        remaining[account] -= 1
-        charged = {**slots, REMAINING: tuple(remaining), recovering(node): True}
-        return move_outcomes(factory, Crash(node), charged)
+        after = {**slots, REMAINING: remaining, recovering(node): True}
+        return move_outcomes(factory, Crash(node), after)
 
     def restart(
         self, factory: StepFactory, node: str, slots: SlotValues, _: object

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping
 from functools import partial
 
+from roamcheck.model.compiler.budget import FaultBudget, charged
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.layout import Accesses, NodeLayout, SlotName
 from roamcheck.model.compiler.network_layout import NetworkLayout
@@ -22,18 +23,23 @@ REMAINING = ("disconnects",)
 class Disconnects(Fault):
     @staticmethod
     def is_used(net: Network) -> bool:
-        return bool(net.disconnects)
+        return bool(FaultBudget(net, "disconnects"))
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
-        return at_most(net.disconnects, "disconnect", "disconnects")
+        budget = FaultBudget(net, "disconnects")
+        return " and ".join(
+            at_most(count, "disconnect", "disconnects")
+            + (f" on {budget.place_text(key)}" if key else "")
+            for key, count in budget.stated_limits().items()
+        )
 
     def slots(self) -> Mapping[SlotName, Value]:
-        return {REMAINING: self.net.disconnects}
+        return {REMAINING: self.layout.disconnects.initial}
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield an optional step that cuts the link, for each pair of nodes that can be linked."""
-        for a, b in self.layout.possible_links(self.layout.participants):
+        """Yield an optional step that cuts the link, for each one that the budget covers."""
+        for a, b in self.layout.failing_links():
             reads, appends = cut_accesses(self.layout, a, b)
             yield from factory.make_steps(
                 "disconnect",
@@ -47,9 +53,10 @@ class Disconnects(Fault):
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
         """Cut the link between `a` and `b`, and charge the remaining budget one disconnect."""
-        if not slots[REMAINING]:
+        remaining = charged(slots[REMAINING], self.layout.disconnects.accounts(a, b))
+        if remaining is None:
             return iter([used_up("disconnects")])
-        return cut_outcomes(self.layout, a, b, {**slots, REMAINING: slots[REMAINING] - 1})
+        return cut_outcomes(self.layout, a, b, {**slots, REMAINING: remaining})
 
 
 def cut_accesses(layout: NodeLayout, a: str, b: str) -> Accesses:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from roamcheck.model.network import Network
+from roamcheck.model.compiler.budget import FaultBudget
+from roamcheck.model.network import ALL, Network
 
-from .base import Fault
+from .base import Fault, at_most
 from .capacity import Capacity
 from .crashes import Crashes
 from .disconnects import Disconnects
@@ -27,13 +28,32 @@ FAULTS: tuple[type[Fault], ...] = (
 )
 
 
+def link_faults(net: Network, name: str) -> list[str]:
+    """Return a phrase for each key of "losses" or "duplicates"; none for a plain number.
+
+    An example is "the link ap→phone loses at most 1 message".
+    """
+    budget = FaultBudget(net, name)
+    verb = "lose" if name == "losses" else "duplicate"
+    phrases = []
+    for key, count in budget.stated_limits().items() if budget.is_keyed else ():
+        messages = at_most(count, "message", "messages")
+        if len(key) == 2:
+            phrases.append(f"{budget.place_text(key)} {verb}s {messages}")
+        else:
+            in_all = " in all" if 0 < count < ALL else ""
+            phrases.append(f"{budget.place_text(key)} {verb} {messages}{in_all}")
+    return phrases
+
+
 def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
     """Return the phrases that state which faults a valid network assumes, and which it does not."""
-    phrases = [fault.assumption(net, branch_limits) for fault in FAULTS if fault.is_used(net)]
+    phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
+    phrases += [fault.assumption(net, branch_limits) for fault in FAULTS if fault.is_used(net)]
     budgets = {
         "crashes": Crashes.is_used(net),
         "partitions": net.partitions,
-        "disconnects": net.disconnects,
+        "disconnects": Disconnects.is_used(net),
     }
     if absent := [name for name, budget in budgets.items() if not budget]:
         # Join as "a, b or c". A listed move can cause a fault even without a budget.

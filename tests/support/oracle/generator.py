@@ -281,3 +281,26 @@ def random_network(seed):
     if random.random() < 0.25:
         options |= {"may": may, "at_most": random.choice((1, 2, ALL))}
     return Network(nodes, links, moves, **options, **properties())
+
+
+def keyed_network(seed):
+    """Return a random network whose fault budgets name channels, nodes and groups."""
+    network = random_network(seed)
+    random = Random(f"keys {seed}")
+    names = [*network.nodes]
+    links = [link for link in network.links if link not in network.at_once]
+    channels = [*links, *(link[::-1] for link in links), ("a", "a")]
+    keys = {
+        "crashes": [*names, *combinations(names, 2), tuple(names)],
+        "disconnects": [*names, *network.links, network.links[0][::-1]],
+    }
+    if network.transport == "link":
+        keys |= {"losses": [*names, *channels], "duplicates": [*names, *channels]}
+    budgets = {}
+    for name in random.sample([*keys], random.choice((1, 1, 2))):
+        counts = (
+            (0, 1, 1, 2) if name == "duplicates" and network.latency else (0, 1, 1, 2, ALL, ALL)
+        )
+        chosen = random.sample(keys[name], random.choice((1, 2, 3)))
+        budgets[name] = {key: random.choice(counts) for key in chosen}
+    return replace(network, **budgets)

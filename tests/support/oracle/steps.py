@@ -3,7 +3,7 @@
 from itertools import combinations, permutations, product
 from typing import Any, NamedTuple
 
-from roamcheck import ALL, Close, Crash, Heal, Open, Partition, Restart, Tell, Walk
+from roamcheck import Close, Crash, Heal, Open, Partition, Restart, Tell, Walk
 from support.oracle.world import require, without
 
 PROTOCOL, MOVE, OPTIONAL, FAULT, FAIR_LOSS = "protocol", "move", "optional", "fault", "fair loss"
@@ -67,12 +67,12 @@ def channel_steps(world, sender, to):
         if item.earliest:
             continue
         args, fairness = (sender, to, index), ("message", sender, to, item.value)
-        if network.losses:
-            kind = FAIR_LOSS if network.losses == ALL else FAULT
-            yield Step(kind, (paid, "losses", lose, *args), fairness)
+        kind = FAIR_LOSS if world.is_unlimited("losses", sender, to) else FAULT
+        if world.can_pay("losses", sender, to):
+            yield Step(kind, (charged, "losses", (sender, to), lose, *args), fairness)
         if index == 0 or network.order == "any":
             yield Step(PROTOCOL, (deliver, *args), fairness, not item.latest)
-            yield Step(FAULT, (paid, "duplicates", arrive, sender, to, item.value))
+            yield Step(FAULT, (charged, "duplicates", args[:2], arrive, sender, to, item.value))
 
 
 def link_steps(world, name, peer):
@@ -94,14 +94,13 @@ def link_steps(world, name, peer):
 
 def budget_steps(world, names):
     for name in names:
-        budget = ("crashes", name) if isinstance(world.network.crashes, dict) else "crashes"
         if world["recovering", name]:
             yield Step(MOVE, ("restart", name))
-        elif world["budget", budget]:
-            yield Step(OPTIONAL, (paid, budget, crash_and_recover, name))
+        elif world.can_pay("crashes", name):
+            yield Step(OPTIONAL, (charged, "crashes", (name,), crash_and_recover, name))
     for a, b in combinations(names, 2):
-        if world["budget", "disconnects"] and world["live", a, b]:
-            yield Step(OPTIONAL, (paid, "disconnects", "disconnect", a, b))
+        if world.can_pay("disconnects", a, b) and world["live", a, b]:
+            yield Step(OPTIONAL, (charged, "disconnects", (a, b), "disconnect", a, b))
     if world["blocked", "budget"]:
         yield Step(MOVE, (heal, "budget"))
     elif world["budget", "partitions"]:
@@ -120,14 +119,22 @@ def paid(world, budget, *call):
     apply(world, *call)
 
 
+def charged(world, budget, place, *call):
+    require(world.can_pay(budget, *place))
+    for account in world.accounts(budget, *place):
+        world.spend(account)
+    apply(world, *call)
+
+
 def start(world):
     network = world.network
-    for budget in ("losses", "duplicates", "early", "at_most", "partitions", "disconnects"):
-        world["budget", budget] = getattr(network, budget)
-    if isinstance(network.crashes, dict):
-        world.update({("budget", ("crashes", name)): n for name, n in network.crashes.items()})
-    else:
-        world["budget", "crashes"] = network.crashes
+    budgets = ("losses", "duplicates", "early", "at_most", "partitions", "disconnects", "crashes")
+    for budget in budgets:
+        value = getattr(network, budget)
+        if isinstance(value, dict):
+            world.update({("budget", (budget, key)): n for key, n in value.items()})
+        else:
+            world["budget", budget] = value
     for link in combinations(network.nodes, 2) if network.links is None else network.links:
         for pair in permutations(link):
             world["linked", *pair], world["live", *pair] = True, (0,)

@@ -64,6 +64,25 @@ class World(dict):
             raise NeedsChoice(len(options))
         return options[self.choices.pop(0)]
 
+    def accounts(self, budget, *place):
+        """Return the counters that pay for a fault at a node, or from one node to another."""
+        value = getattr(self.network, budget)
+        if not isinstance(value, dict):
+            return [budget]
+        if budget == "crashes":
+            keys = [key for key in value if place[0] in ([key] if isinstance(key, str) else key)]
+        else:
+            spellings = [*place, place, *([place[::-1]] if budget == "disconnects" else [])]
+            keys = [key for key in value if key in spellings]
+        return [(budget, key) for key in keys]
+
+    def can_pay(self, budget, *place):
+        left = [self["budget", account] for account in self.accounts(budget, *place)]
+        return bool(left) and all(left)
+
+    def is_unlimited(self, budget, *place):
+        return {self["budget", account] for account in self.accounts(budget, *place)} == {ALL}
+
     def spend(self, budget):
         require(self["budget", budget])
         self["budget", budget] -= 1
@@ -169,8 +188,8 @@ class World(dict):
         for name in self.called:
             self.update_timers(name)
         if self.network.order == "any":
-            collect = set if self.network.duplicates == ALL else list
-            for key in self:
+            for key in [*self]:
                 if key[0] == "channel":
+                    collect = set if self.is_unlimited("duplicates", *key[1:]) else list
                     self[key] = tuple(sorted(collect(self[key])))
         return frozenset(fact for fact in self.items() if fact[1])

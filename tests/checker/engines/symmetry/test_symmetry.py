@@ -97,7 +97,6 @@ def test_lamport_mutex_with_frozensets_is_refused_for_its_tie_break(tmp_path):
         ({"symmetric": [("a", "b"), ("b", "c")]}, "lists b twice"),
         ({"links": [("a", "b")]}, "links has"),
         ({"at_once": [("a", "b")]}, "at_once has"),
-        ({"crashes": {"c": 1}}, "crashes="),
         ({"moves": [[Tell(name, "go") for name in NAMES]]}, "no counterpart"),
         ({"may": [Tell("c", "go")]}, "no counterpart"),
         ({"always": [lambda c: c.count < 1]}, "applies to c, not to b"),

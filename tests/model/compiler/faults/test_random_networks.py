@@ -9,16 +9,16 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.compiled import engine
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
-from support.oracle.generator import random_network, with_class_nodes
+from support.oracle.generator import keyed_network, random_network, with_class_nodes
 
 BATCH = 25
 
 
-def count_agreeing(seeds, max_states, **options):
+def count_agreeing(seeds, max_states, generate=random_network, **options):
     """Compare both kinds of node on each network that is small enough. Return their number."""
     count = 0
     for seed in seeds:
-        network = random_network(seed)
+        network = generate(seed)
         try:
             graph = explore(network, max_states)
         except TooLarge:
@@ -52,6 +52,16 @@ def test_networks_agree_with_the_oracle(first):
 )
 def test_other_engines_agree_with_the_oracle(options):
     assert count_agreeing(range(1_000, 1_030), max_states=150, **options) >= 5
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("first", "options"),
+    [(0, {}), (80, {"engine": "reference"}), (120, {"max_memory": 2**32})],
+    ids=["memoized", "reference", "compiled"],
+)
+def test_keyed_budgets_agree_with_the_oracle(first, options):
+    assert count_agreeing(range(first, first + 40), 200, keyed_network, **options) >= 5
 
 
 @pytest.mark.integration

@@ -197,7 +197,17 @@ FAMILIES = {
     "dialling": lambda seed: random_network(seed, **SAFETY_ONLY),
     "faults": lambda seed: replace(generator.random_network(seed), **SAFETY_ONLY),
     "classes": lambda seed: generator.with_class_nodes(FAMILIES["faults"](seed)),
+    "keyed": lambda seed: replace(generator.keyed_network(seed), **SAFETY_ONLY),
 }
+
+
+@pytest.mark.parametrize("budget", ["losses", "duplicates"])
+@pytest.mark.parametrize("shared", [{}, {"a": 1}, {"a": 1, "d": 1}])
+def test_faults_commute_only_if_they_share_no_key(budget, shared):
+    nodes = {"a": Script(start="b!x c!x"), "b": Script(x="d!y"), "c": Script(), "d": Script()}
+    limits = {("a", "b"): 1, ("a", "c"): 1, ("b", "d"): 1, **shared}
+    reduced, unreduced = compare(Network(nodes, **{budget: limits}))
+    assert shared or reduced.counts.states < unreduced.counts.states
 
 
 @pytest.mark.parametrize("family", FAMILIES)

@@ -13,10 +13,9 @@ from typing import NoReturn, TextIO, cast
 import click
 
 from roamcheck import __version__
-from roamcheck.app.output import GuardedStream, OutputError
+from roamcheck.app.output import GuardedStream, OutputError, print_message
 from roamcheck.checker.engines.collector import collect_rarely
 from roamcheck.checker.interrupts import install_signal_handlers
-from roamcheck.checker.text import escape_controls
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -76,10 +75,6 @@ class StderrHandler(logging.Handler):
         print_message(record.getMessage())
 
 
-def print_message(text: str) -> None:
-    print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
-
-
 def main() -> None:
     """Run the command line. Any error becomes one line on standard error and an exit code."""
     install_signal_handlers()
@@ -126,7 +121,7 @@ def main() -> None:
 
 def exit_with(code: ExitCode, text: str) -> NoReturn:
     """Print `text` on standard error and exit with `code`."""
-    print_message(text)
+    print_message(text, is_bad_input=code is ExitCode.USAGE)
     sys.exit(code)
 
 

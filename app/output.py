@@ -1,11 +1,28 @@
-"""Wrappers for standard output and standard error that handle closed pipes and full disks."""
+"""Messages on standard error, and streams that handle closed pipes and full disks."""
 
 from __future__ import annotations
 
 import io
 import os
+import sys
 from errno import EIO, EPIPE
 from typing import Any, TextIO
+
+from roamcheck.checker.text import escape_controls, wrap_lines
+
+
+def print_message(text: str, is_bad_input: bool | None = None) -> None:
+    """Print `text` on standard error, after the program's name, and wrapped between words.
+
+    An error about bad input is not wrapped, so that scripts and editors can read it as one line.
+    Unless `is_bad_input` says otherwise, that is any text that starts with "error:".
+    """
+    if is_bad_input is None:
+        is_bad_input = text.startswith("error:")
+    message = f"roamcheck: {text}"
+    if not is_bad_input:
+        message = "\n".join(wrap_lines(message.expandtabs().split("\n")))
+    print(escape_controls(message, keep="\n\t"), file=sys.stderr)
 
 
 class OutputError(Exception):

@@ -6,7 +6,6 @@ Results go to standard output; progress and warnings go to standard error.
 from __future__ import annotations
 
 import os
-import shutil
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, redirect_stdout
@@ -16,11 +15,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from roamcheck.app.output import GuardedStream
+from roamcheck.app.output import GuardedStream, print_message
 from roamcheck.checker.engines.system_memory import resident
 from roamcheck.checker.storage.files import require_writable_file, write_text
 from roamcheck.checker.storage.jsonlines import encode_line
-from roamcheck.checker.text import escape_controls, format_table, wrap_words
+from roamcheck.checker.text import escape_controls, format_table, text_width, wrap_lines
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Progress
 
@@ -29,11 +28,10 @@ if TYPE_CHECKING:
     from roamcheck.checker.pubsub.coverage.causes import Cause
 
 MAX_CAUSES_SHOWN = 20  # JSON lists all of them
-PIPE_WIDTH = 160
 COLOURS = {
     **dict.fromkeys(("holds", "reachable"), "green"),
     **dict.fromkeys(("violated", "unreachable"), "red"),
-    **dict.fromkeys(("holds (bounded)", "holds-within", "unknown"), "yellow"),
+    **dict.fromkeys(("holds (bounded)", "undecided", "unknown"), "yellow"),
 }
 
 
@@ -44,7 +42,12 @@ def say(text: str, *, flush: bool = False) -> None:
 
 def warn(text: str) -> None:
     """Print `text` on standard error, after the program's name."""
-    print("roamcheck:", escape_controls(text, keep="\n\t"), file=sys.stderr)
+    print_message(text)
+
+
+def remark(text: str) -> None:
+    """Print a line about a running search on standard error."""
+    print(*wrap_lines([text]), sep="\n", file=sys.stderr, flush=True)
 
 
 def redirect_model_output() -> AbstractContextManager[object]:
@@ -231,18 +234,10 @@ def print_enumeration_summary(
         )
 
 
-def width() -> int:
-    """Return the terminal's width, or a generous one for pipes."""
-    return shutil.get_terminal_size().columns if sys.stdout.isatty() else PIPE_WIDTH
-
-
 def paragraphs(lines: Iterable[str]) -> None:
-    """Print lines of prose; on a terminal, wrap them between words with a hanging indent."""
-    for line in map(escape_controls, lines):
-        # The indent of a trace line includes its step number.
-        content = line.lstrip(" 0123456789") if line.startswith(" ") else line
-        indent = " " * (len(line) - len(content) + 2)
-        say("\n".join(wrap_words(line, width(), indent)) if sys.stdout.isatty() else line)
+    """Print lines of prose, wrapped between words with a hanging indent."""
+    for line in wrap_lines(lines):
+        say(line)
 
 
 def prose(text: str) -> None:
@@ -263,7 +258,7 @@ def property_table(
         return click.style(cell, fg=colour) if colour and is_coloured else cell
 
     notes = {index: str(path) for index, path in enumerate(paths) if path is not None}
-    for line in format_table(columns, rows, width(), notes=notes, style=style):
+    for line in format_table(columns, rows, text_width(), notes=notes, style=style):
         print(line)  # the cells are escaped already, and the colours must stay
 
 

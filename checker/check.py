@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from time import monotonic
 
 from roamcheck.model.interface import Model
@@ -19,6 +20,7 @@ from .engines.symmetry.applicability import option_obstacle
 from .options import EngineOptions
 from .result import PropertyResult, Result
 from .system import ExcludeFailure, ModelBuilder, System
+from .traces.early import Announcer, EarlyViolation, ViolationListener
 from .traces.kept import aborted_search, casts_doubt, with_findings
 from .traces.replay import build_trace
 from .verdicts.exit_code import ExitCode
@@ -54,11 +56,13 @@ def check_system(
     *,
     choose_merging: bool = True,
     counts_guards: bool = False,
+    on_violation: ViolationListener | None = None,
 ) -> Result:
     """Explore the system's state space and return a verdict for each selected property.
 
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
     does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
+    `on_violation` learns of violations while a long search goes on.
     """
     options = options or EngineOptions()
     options.validate(engine)
@@ -71,6 +75,8 @@ def check_system(
     if options.max_states is None and options.max_memory is None:
         options = replace(options, max_states=system.default_max_states)
     check = Check(builder, engine, options, progress)
+    if on_violation is not None and not options.first:
+        check.announcer = Announcer(builder, check.findings, on_violation, engine)
     if choose_merging:
         builder.merge_dict_orders(check.is_local)
     # The argument says why this engine or these options rule out symmetry; None if they do not.
@@ -91,6 +97,7 @@ class Check:
     resources: dict[str, object] = field(default_factory=dict)  # see `dispatch.engine_resources`
     earlier: Result | None = None  # what the attempts that ended in an exception have found
     findings: Findings = field(default_factory=Findings)  # the paths of all searches
+    announcer: Announcer | None = None  # None if nobody wants violations before the result
 
     @property
     def is_local(self) -> bool:
@@ -147,6 +154,8 @@ class Check:
         there, and calls this method again.
         """
         searches: list[MemoizedSearch] = []
+        if self.announcer is not None:
+            self.findings.listener = partial(self.announce, self.announcer, model)
         watched = self.findings.watch(model)
         watched = replace(watched, hints=replace(watched.hints, keep_tables=searches.append))
         exploration = dispatch.explore(
@@ -164,11 +173,23 @@ class Check:
             # The audit needs the tables and memoized calls, which go when this method returns.
             return audited(result, self.builder, next(iter(searches), None), self.options.audit)
         self.builder.verify()  # `result` may turn out to be the final one
-        if self.earlier is None:
+        if self.announcer is not None:
+            # The next model prunes the steps that raise, so these traces will not replay on it.
+            for name, trace in result.traces.items():
+                if result[name].failed:
+                    self.announcer.add(EarlyViolation(name, trace, result.stats.states))
+        elif self.earlier is None:
             # If the next search takes long, tell the user once that an exception is already known.
             self.progress = with_growth_note(self.progress, lambda: PAST_FAILURE)
         self.earlier = result
         raise ExcludeFailure(error)
+
+    def announce(self, announcer: Announcer, model: Model, is_urgent: bool) -> None:
+        try:
+            announcer.announce(model, is_urgent)
+        except RebuildModel:
+            dispatch.discard_checkpoint(self.options)  # its step indices belong to the old model
+            raise
 
     def error_to_exclude(self, result: Result) -> BaseException | None:
         """Return the exception that ended a search, if another search should go past it.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -15,7 +16,7 @@ from roamcheck.nodes.errors import UsageError
 from .audit.report import Audit
 from .html import html_details, html_table
 from .system import System
-from .text import format_table
+from .text import format_table, text_width, wrap_lines
 from .traces.trace import Trace
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION, format_error, original
@@ -43,7 +44,24 @@ STATUSES: dict[type, str] = {
     Reachable: "comes-about",
     Unreachable: "never",
 }
-DISPLAYED = {"comes-about": "reachable", "never": "unreachable"}
+DISPLAYED = {"comes-about": "reachable", "never": "unreachable", "holds-within": "undecided"}
+OUTCOMES = {
+    ExitCode.HOLDS: "PASSED",
+    ExitCode.VIOLATED: "FAILED",
+    ExitCode.UNDECIDED: "UNDECIDED",
+    ExitCode.DISAGREES: "ERROR",
+    ExitCode.INTERRUPTED: "INTERRUPTED",
+}
+# What the summary line counts, the worst first.
+TALLIES = (
+    "violated",
+    "unreachable",
+    "undecided",
+    "hold",
+    "hold vacuously",
+    "reachable",
+    "violated but not promised",
+)
 COLUMNS = ("property", "verdict", "length", "details")
 
 
@@ -126,6 +144,17 @@ class PropertyResult:
             case Holds(text) | HoldsWithin(text) | Unknown(text) | NotApplicable(text):
                 return text
         return None
+
+    @property
+    def tally(self) -> str:
+        """How the summary line counts this property; see `TALLIES`."""
+        if self.undecided:
+            return "undecided"
+        if self.failed and not self.required:
+            return "violated but not promised"
+        if isinstance(self.verdict, Holds):
+            return "hold vacuously" if self.reason else "hold"
+        return display_status(self.status)
 
     def doubted(self, why: str) -> PropertyResult:
         return PropertyResult(Unknown(why), required=self.required)
@@ -396,6 +425,24 @@ class Result:
 
     # ---- display ---------------------------------------------------------------------------------
 
+    def summary(self) -> str:
+        """Return the answer in one line: the outcome, the verdicts and the extent of the search."""
+        title = self.system.heading()[0]
+        if self.model is None:
+            return f"{title}: NOT APPLICABLE"
+        counts = Counter(self[name].tally for name in self.properties or [NO_EXCEPTION])
+        tallies = [
+            f"{count} {tally.replace('hold', 'holds') if count == 1 else tally}"
+            for tally in TALLIES
+            if (count := counts[tally])
+        ]
+        verdicts = ", ".join(tallies) or "no property applies"
+        return f"{title}: {OUTCOMES[self.exit_code]} ({verdicts}); {self.stats.coverage()}"
+
+    def heading(self) -> list[str]:
+        """Return the summary line, followed by what the verdicts assume."""
+        return [self.summary(), *self.system.heading()[1:]]
+
     def rows(self) -> list[tuple[str, ...]]:
         """Return a table row for each property, or for `no_exception` if there is none."""
         return [
@@ -414,13 +461,14 @@ class Result:
         return [] if self.audit is None else self.audit.lines()
 
     def __repr__(self) -> str:
-        table = format_table(COLUMNS, self.rows())
+        table = format_table(COLUMNS, self.rows(), text_width())
         warnings = [f"warning: {warning}" for warning in self.warnings]
-        return "\n".join([*self.system.heading(), *table, *self.footer(), *warnings])
+        notes = (line for text in (*self.footer(), *warnings) for line in text.splitlines())
+        return "\n".join([*wrap_lines(self.heading()), *table, *wrap_lines(notes)])
 
     def _repr_html_(self) -> str:
         footer = [*self.footer(), *self.warnings]
-        return html_table(self.system.heading(), COLUMNS, self.rows(), footer) + "".join(
+        return html_table(self.heading(), COLUMNS, self.rows(), footer) + "".join(
             html_details(f"{name}: {self[name].caption()}", trace._repr_html_())
             for name, trace in self.traces.items()
         )

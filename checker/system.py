@@ -83,7 +83,7 @@ class System(ABC):
 
     @abstractmethod
     def heading(self) -> list[str]:
-        """Return the lines that name the model and state its assumptions."""
+        """Return a line that names the model, then the lines that state its assumptions."""
 
     def fault_model(self) -> list[str]:
         """Return the phrases that state the assumed faults. A search may refine the tick."""

@@ -17,6 +17,24 @@ settings.register_profile("random", deadline=None, derandomize=False, max_exampl
 settings.load_profile("fast")
 
 
+@pytest.fixture(scope="session", autouse=True)
+def unwrapped_text(pytestconfig):
+    """Let tests match phrases wherever a line would break. Tests of the layout set COLUMNS."""
+    if reporter := pytestconfig.pluginmanager.get_plugin("terminalreporter"):
+        writer = reporter.config.get_terminal_writer()
+        writer.fullwidth = writer.fullwidth  # the setter fixes it, so pytest ignores COLUMNS
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("COLUMNS", "1000")
+        yield
+
+
+@pytest.fixture(autouse=True)
+def no_early_reports(monkeypatch):
+    """Keep standard error independent of how long a check takes."""
+    for name in ("QUIET_CPU_SECONDS", "QUIET_SECONDS"):
+        monkeypatch.setattr(f"roamcheck.checker.traces.early.{name}", float("inf"))
+
+
 @pytest.fixture(params=["reference", "memoized", "compiled"])
 def engine(request, monkeypatch):
     """The `engine` argument that selects each local engine in turn."""

@@ -298,7 +298,9 @@ def check_target(
     # `--cost` counts messages. A scenario that does not allow that is refused before the search.
     cost_config = countable_config(target, options) if options["cost"] else None
     results: list[Result] = []
-    for world in WORLDS if options["world"] == BOTH_WORLDS else (options["world"],):
+    has_both = options["world"] == BOTH_WORLDS
+    announce = partial(reporter.announce, name_world=has_both)
+    for world in WORLDS if has_both else (options["world"],):
         system = load_target(target, {**options, "world": world}, params)
         with report.redirect_model_output(), report.progress(system.name) as progress:
             results.append(
@@ -308,6 +310,7 @@ def check_target(
                     engine_options,
                     progress,
                     counts_guards=options["counts"],
+                    on_violation=None if results else announce,  # the first world decides
                 )
             )
         warn_if_stopped(target, results[-1], engine_options)
@@ -319,7 +322,7 @@ def check_target(
     paths = []
     for each in results:
         extra = costs | (coverage(each) if options["counts"] else {})
-        paths.append(reporter.record(each, extra, name_world=is_both))
+        paths.append(reporter.record(each, extra, name_world=has_both))
     if not reporter.lines.quiet:
         if is_both:
             reporter.print_worlds(result, results[1], paths[0])

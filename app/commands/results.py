@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcheck.app import report
 from roamcheck.app.options import refuse, refuse_target, warn_unused
+from roamcheck.app.output import print_message
 from roamcheck.checker.loading.loader import takes_params
 from roamcheck.checker.result import COLUMNS, Result
 from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.storage.files import FileError, exists, require_writable_folder
+from roamcheck.checker.text import plural, text_width
+from roamcheck.checker.traces.early import EarlyViolation
 from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
@@ -44,6 +48,8 @@ class Reporter:
         self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
         self.has_printed = False  # whether the next heading needs a blank line before it
         self.saved: list[SavedTrace] = []
+        # The violations that have been announced and are in no result yet, with their files.
+        self.announced: dict[str, Path | None] = {}
         if self.lines.quiet and tell != "none":
             warn_unused(["tell"], "with --json -")
         # With `--json -`, traces are saved only if `--traces` asks for them.
@@ -76,11 +82,44 @@ class Reporter:
                 self.codes.append(run(target, () if is_skipped else params))
             except RoamcheckError as error:
                 self.codes.append(refuse_target(target, error, self.lines))
+            self.withdraw_announced()
             if ExitCode.INTERRUPTED in self.codes:
                 report.warn("interrupted; the results are partial")
                 break
         self.lines.close()
         return worst(self.codes)
+
+    def announce(
+        self, violations: Sequence[EarlyViolation], can_stop: bool = True, name_world: bool = False
+    ) -> None:
+        """Save and report violations while the search goes on. `record` replaces their files.
+
+        `can_stop` says that the command has the option `--first`. See `record` for `name_world`.
+        """
+        is_first = not self.announced
+        for violation in violations:
+            name = violation.name
+            trace = violation.trace
+            path = None
+            if self.folder is not None and (stem := trace_stem(trace, name, name_world)):
+                with suppress(FileError):  # `record` reports it, if it persists
+                    path = self.folder.save(trace, stem, is_final=False)
+            self.announced[name] = path
+            when = f" after {plural(violation.states, 'state')}" if violation.states else ""
+            where = path or f"in {trace.system.name}"
+            report.remark(f"{name}: violated{when}; {plural(trace.length, 'step')}; {where}")
+        if is_first:
+            hint = "; --first would have stopped here" if can_stop else ""
+            report.remark(f"still searching (Ctrl-C stops{hint})")
+
+    def withdraw_announced(self) -> None:
+        """Take back what no result has confirmed, as when the model turned out to break a rule."""
+        for name, path in self.announced.items():
+            report.warn(f"note: the violation of {name} is withdrawn; it was not confirmed")
+            if path is not None:
+                with suppress(OSError):
+                    path.unlink()
+        self.announced.clear()
 
     def record(
         self, result: Result, extra: Mapping[str, Any] | None = None, name_world: bool = False
@@ -93,9 +132,10 @@ class Reporter:
         """
         system = result.system
         paths = {}
-        infix = f"{system.world}." if name_world else ""
+        for name in result.traces:
+            self.announced.pop(name, None)
         try:
-            paths = save_traces(result, self.folder, infix)
+            paths = save_traces(result, self.folder, name_world)
         except FileError as error:
             self.codes.append(refuse(error))
         is_secondary = name_world and system.world != "real"  # its traces are not printed
@@ -104,7 +144,7 @@ class Reporter:
             self.saved.append(SavedTrace(priority, path, result.traces[name]))
         self.lines.add({**result.to_json(paths), **(extra or {})})
         for disagreement in result.disagreements:
-            report.warn(f"error: {system.name}: {disagreement}")
+            print_message(f"error: {system.name}: {disagreement}", is_bad_input=False)
         where = f"{system.name}: in the {system.world} world" if name_world else system.name
         for warning in result.warnings:
             report.warn(f"warning: {where}: {warning}")
@@ -117,9 +157,9 @@ class Reporter:
         report.paragraphs(lines)
 
     def print_result(self, result: Result, paths: Mapping[str, Path]) -> None:
-        self.print_heading(result.system.heading())
+        self.print_heading(result.heading())
         report.property_table(COLUMNS, result.rows(), [paths.get(name) for name in result])
-        report.paragraphs([*result.footer(), *self.stale_trace_notes(result)])
+        report.prose("\n".join([*result.footer(), *self.stale_trace_notes(result)]))
 
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
         """Point out old counterexamples of properties that now hold. They are never deleted."""
@@ -138,7 +178,15 @@ class Reporter:
         The two ends of a link detect a disconnect separately in the real world, and at once in the
         ideal one. `paths` has the real world's trace files, by property.
         """
-        self.print_heading(dict.fromkeys([*real.system.heading(), *ideal.system.heading()]))
+        assumed = {result.system.world: result.heading()[1:] for result in (real, ideal)}
+        common = [line for line in assumed["real"] if line in assumed["ideal"]]
+        own = [
+            f"{world}: {line}"
+            for world, lines in assumed.items()
+            for line in lines
+            if line not in common
+        ]
+        self.print_heading([real.summary(), *common, *own])
         names = [*dict.fromkeys([*real, *ideal])] if real.model else []
         rows = []
         for name in names:
@@ -167,7 +215,19 @@ class Reporter:
             for saved in self.saved:
                 if options and saved.trace is traces[name]:
                     command = ["roamcheck", "replay", str(saved.path), *options]
-                    report.say(f"to replay it:\n  {shlex.join(command)}")
+                    report.say("to replay it:\n" + wrap_command(command))
+
+
+def wrap_command(words: Sequence[str]) -> str:
+    """Return an indented shell command that can be pasted. It breaks only before an option."""
+    parts: list[str] = []
+    for word in map(shlex.quote, words):
+        if word.startswith("--") or not parts:
+            parts.append(word)
+        else:
+            parts[-1] += f" {word}"
+    line = "  " + " ".join(parts)
+    return line if len(line) <= text_width() else "  " + " \\\n    ".join(parts)
 
 
 def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
@@ -185,17 +245,22 @@ def trace_priority(result: Result, name: str) -> tuple[int, ...]:
     return prop.failure is None, prop.ok, not prop.required, result.traces[name].length
 
 
-def save_traces(result: Result, folder: TraceFolder | None, infix: str = "") -> dict[str, Path]:
-    """Save the result's traces, and return their paths by property.
-
-    A file's name is the model's stem, then `infix`, then the property. Nothing is saved without a
-    folder, or for a model that has no stem because its traces cannot be saved.
-    """
-    stem = result.system.trace_files.stem
-    if folder is None or stem is None:
-        return {}
+def save_traces(
+    result: Result, folder: TraceFolder | None, name_world: bool = False
+) -> dict[str, Path]:
+    """Save the result's traces if there is a folder, and return their paths by property."""
     return {
-        # An anonymous property is called "<lambda>"; its file name omits the brackets.
-        name: folder.save(t, f"{stem}.{infix}{name}".replace("<lambda>", "lambda"))
-        for name, t in result.traces.items()
+        name: folder.save(trace, stem)
+        for name, trace in result.traces.items()
+        if folder is not None and (stem := trace_stem(trace, name, name_world))
     }
+
+
+def trace_stem(trace: Trace, name: str, name_world: bool) -> str | None:
+    """Return the file name for property `name`, without a suffix; None if it cannot be saved."""
+    system = trace.system
+    if system.trace_files.stem is None:
+        return None
+    world = f"{system.world}." if name_world else ""
+    # An anonymous property is called "<lambda>"; its file name omits the brackets.
+    return f"{system.trace_files.stem}.{world}{name}".replace("<lambda>", "lambda")

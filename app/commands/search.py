@@ -5,11 +5,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from functools import partial
+from pathlib import Path
 from typing import Unpack
 
 import click
 
-from roamcheck.app import api, report
+from roamcheck.app import report
 from roamcheck.app.deprecated import generate
 from roamcheck.app.options import (
     SEED,
@@ -25,8 +26,9 @@ from roamcheck.app.options import (
     world_option,
 )
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
+from roamcheck.checker.explorer.sampling.search import search_system
 from roamcheck.checker.loading import loader
-from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
+from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES, SamplingOptions
 from roamcheck.checker.result import Result
 from roamcheck.checker.verdicts.verdict import ExitCode
 
@@ -195,18 +197,22 @@ def search_target(
     `params` are the NAME=VALUE arguments of `--set`.
     """
     system = load_target(target, options, params)
+    sampling = SamplingOptions(
+        strategy=options["strategy"],
+        targets=not options["no_targets"],
+        examples=options["examples"],
+        max_steps=options["steps"],
+        seed=options["seed"],
+        seconds=options["seconds"],
+        database=None if options["database"] is None else Path(options["database"]),
+        compare=options["compare"],
+    )
     with report.redirect_model_output(), report.status() as show:
-        result = api.search(
+        result = search_system(
             system,
-            strategy=options["strategy"],
-            examples=options["examples"],
-            steps=options["steps"],
-            seed=options["seed"],
-            seconds=options["seconds"],
-            database=options["database"],
-            targets=not options["no_targets"],
-            compare=options["compare"],
+            sampling,
             progress=lambda progress: show(progress_text(system.name, progress)),
+            on_violation=partial(reporter.announce, can_stop=False),
         )
     # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
     if result.model is not None and not system.builder().measures():

@@ -8,8 +8,16 @@ from collections.abc import Iterable, Sequence
 from roamcheck.app import report
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.report import overview
-from roamcheck.checker.sweeps.report.overview import Counts, Row, plural
-from roamcheck.checker.text import GAP, INDENT, escape_controls, format_table, wrap_words
+from roamcheck.checker.sweeps.report.overview import Counts, Row
+from roamcheck.checker.text import (
+    GAP,
+    INDENT,
+    escape_controls,
+    format_table,
+    plural,
+    text_width,
+    wrap_words,
+)
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 MAX_PRINTED_CAUSES = 10
@@ -38,7 +46,7 @@ def print_report(location: str, summary: Row) -> None:
 
 
 def page_width() -> int:
-    return min(report.width(), MAX_WIDTH)
+    return min(text_width(), MAX_WIDTH)
 
 
 def print_text(text: str, indent: str = "") -> None:

@@ -21,8 +21,9 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
 )
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.sweeps.report import overview
-from roamcheck.checker.sweeps.report.overview import Row, plural
+from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.report.summary import trace_name
+from roamcheck.checker.text import plural
 from roamcheck.checker.traces import network_format
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.messages import describe as describe_message

@@ -8,8 +8,9 @@ from itertools import groupby
 from roamcheck.checker.html import escape
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.report import overview
-from roamcheck.checker.sweeps.report.overview import Counts, Row, plural
+from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.sweeps.report.queries import MAX_ERRORS
+from roamcheck.checker.text import plural
 from roamcheck.spec.properties import PROPERTIES
 
 from .chart import MARKERS

@@ -19,7 +19,7 @@ from .tables import ROOT
 
 def run(*arguments: str, cwd: str = ".") -> str:
     """Run roamcheck and return its standard output. Exit if there is none."""
-    with patch.dict(os.environ, COLUMNS="100", NO_COLOR="1"):
+    with patch.dict(os.environ, COLUMNS="80", NO_COLOR="1"):
         process = roamcheck(*arguments, cwd=cwd)
     if not process.stdout:
         sys.exit(f"roamcheck {shlex.join(arguments)} printed nothing:\n{process.stderr}")

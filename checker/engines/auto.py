@@ -13,6 +13,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.verdicts.findings import publish
 from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel
@@ -77,6 +78,7 @@ def explore(
             " finishes quickly",
         )
     try:
+        publish(model, is_urgent=True)  # loading the kernels takes a second, compiling them longer
         with defer_interrupts():  # an interrupted import would leave numba half loaded
             from .compiled import engine as compiled  # slow to import
 

@@ -16,7 +16,7 @@ from time import monotonic
 from roamcheck.checker.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
 from roamcheck.checker.liveness.properties import LIVENESS, LivenessResult, check_liveness
 from roamcheck.checker.liveness.recurrence import check_recurrence
-from roamcheck.checker.verdicts.findings import record
+from roamcheck.checker.verdicts.findings import publish, record
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -156,6 +156,7 @@ class ReferenceSearch:
         # Stop before the system kills the process. Short searches skip the test.
         if seconds > PROGRESS_INTERVAL and available() < RESERVED_BYTES:
             raise MemoryError
+        publish(self.model)
         if observe is not None:
             count = len(self.states)
             observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))

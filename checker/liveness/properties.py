@@ -17,7 +17,7 @@ from functools import cache, partial
 from math import inf
 from typing import Any, TypeAlias
 
-from roamcheck.checker.verdicts.findings import record
+from roamcheck.checker.verdicts.findings import publish, record
 from roamcheck.checker.verdicts.verdict import Counterexample, nontermination
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, state_after
 from roamcheck.nodes.violation import Violation
@@ -124,6 +124,7 @@ def check_liveness(graph: ExploredGraph, is_constrained: bool = False) -> Livene
             result.counterexamples[prop.name] = refutation.best
             result.lower_bounds[prop.name] = refutation.lower_bound
             record(graph.model, {prop.name: refutation.best})
+            publish(graph.model)
     # If the constraint cuts every fair execution short, the properties hold only vacuously.
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)

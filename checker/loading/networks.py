@@ -30,6 +30,7 @@ from roamcheck.model.network import ALL, TERMINATES, Network
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.values.snapshot import Snapshot
 
+from .assumptions import assumed
 from .network_builder import RELINKS, BuildableNetwork
 from .projects import Project
 from .watchdog import watch_user_code
@@ -78,8 +79,8 @@ class NetworkSystem(BuildableNetwork):
         return [listed(self.assumptions()), *fault_model(self.network, self.branch_limits)]
 
     def fault_model_lines(self) -> list[str]:
-        channels, *faults = self.fault_model()
-        return [f"world {self.world}; {channels}", f"fault model: {'; '.join(faults)}"]
+        validate_keywords(self.network)
+        return [f"assumes: {'; '.join(assumed(self.network, self.branch_limits))}"]
 
     def unchecked_assumptions(self) -> dict[str, list[str]]:
         """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""

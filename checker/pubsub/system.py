@@ -35,7 +35,7 @@ from . import trace_format
 from .config import ScenarioConfig, select_properties
 from .coverage.guards import GuardCoverage, uncovered_guards
 from .coverage.substitution import assignment_problem, require_unassigned
-from .presenter.labels import assumptions_text, readings_label, readings_text
+from .presenter.labels import assumed, readings_label, readings_text
 from .presenter.trace import PubSubPresenter
 
 ALTERNATIVES = (
@@ -94,9 +94,10 @@ class ScenarioSystem(System):
         variant = config.variant
         source = KNOWN_PROTOCOLS[config.protocol].source if variant is None else variant.summary()
         return [
-            f"{self.name}  {config.scenario.title}".rstrip(),
-            f"protocol {config.protocol_name} ({source}), readings"
-            f" {readings_text(config)}, {assumptions_text(config)}",
+            self.name,
+            *([config.scenario.title] if config.scenario.title else []),
+            f"protocol {config.protocol_name} ({source}), readings {readings_text(config)}",
+            f"assumes: {'; '.join(assumed(config))}",
             *([] if self.mutant is None else [f"with the mutant {self.mutant}"]),
         ]
 

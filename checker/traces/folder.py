@@ -41,14 +41,18 @@ class TraceFolder:
         self.path = path
         self.written: dict[Path, Trace] = {}  # the traces saved so far, by file
 
-    def save(self, trace: Trace, stem: str) -> Path:
-        """Write the trace and return its path. Raises FileError."""
+    def save(self, trace: Trace, stem: str, is_final: bool = True) -> Path:
+        """Write the trace and return its path. Raises FileError.
+
+        Unless it `is_final`, the next trace of the same model and property replaces it.
+        """
         text = trace.dumps()
         stem = safe_stem(stem)
         names = (f"{stem}.jsonl" if n == 1 else f"{stem}.{n}.jsonl" for n in count(1))
         path = next(self.path / name for name in names if self.is_free(self.path / name, text))
         write_text(path, text)
-        self.written[path] = trace
+        if is_final:
+            self.written[path] = trace
         return path
 
     def is_free(self, path: Path, text: str) -> bool:

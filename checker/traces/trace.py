@@ -260,6 +260,9 @@ class TraceSource(Protocol):
     def name(self) -> str: ...
 
     @property
+    def world(self) -> str: ...
+
+    @property
     def presenter(self) -> Presenter: ...
 
     @property

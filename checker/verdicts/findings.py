@@ -7,11 +7,14 @@ an error or Ctrl-C may stop it first, and a reduction may postpone the path's st
 So every search calls `record` with what it finds, and no search passes paths on to the next. The
 check adds them to its result. A path counts only if it replays on the latest model, because a
 rebuild may have refuted an assumption that the path relied on.
+
+The user need not wait for the result, either. A search calls `publish` whenever it pauses between
+steps, and the check then reports what is new; see `checker/traces/early.py`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
 from roamcheck.model.interface import Model, PropertyKind
@@ -31,6 +34,7 @@ class Finding:
     path: Counterexample
     model: Model
     is_shortest: bool
+    states: int = 0  # how many the search had found by then, if it said so
 
     @property
     def is_witness(self) -> bool:
@@ -49,7 +53,8 @@ class Finding:
         # A rebuild that keeps the layout has only added steps, which were disabled so far. Any
         # other may tell apart states that were merged, and so reveal a shorter path.
         is_shortest = self.is_shortest and model.layout is self.model.layout
-        return Finding(self.name, replace(self.path, steps=steps), model, is_shortest)
+        path = replace(self.path, steps=steps)
+        return replace(self, path=path, model=model, is_shortest=is_shortest)
 
 
 @dataclass
@@ -58,6 +63,7 @@ class Findings:
 
     found: list[Finding] = field(default_factory=list)
     counts: Counts = NO_COUNTS  # of the largest search so far
+    listener: Callable[[bool], None] | None = None  # takes the `is_urgent` of `publish`
 
     def watch(self, model: Model) -> Model:
         """Return the model on which searches record their paths here."""
@@ -78,13 +84,32 @@ def record(
     findings: Findings | None = model.hints.findings
     if findings is None:
         return
+    if counts is not None and counts.states > findings.counts.states:
+        findings.counts = counts
     # The part of the graph that the search has not seen may have a shorter lasso.
     liveness = {prop.name for prop in model.properties if prop.kind in LIVENESS_KINDS}
     for name, path in paths.items():
         is_shortest = are_shortest and name not in liveness
-        findings.found.append(Finding(name, path, model, is_shortest))
-    if counts is not None and counts.states > findings.counts.states:
-        findings.counts = counts
+        findings.found.append(
+            Finding(name, path, model, is_shortest, counts.states if counts else 0)
+        )
+
+
+def is_awaited(model: Model) -> bool:
+    """Return whether anyone wants to know the paths through `model` before the search ends."""
+    findings: Findings | None = model.hints.findings
+    return findings is not None and findings.listener is not None
+
+
+def publish(model: Model, is_urgent: bool = False) -> None:
+    """Let the check report the violations that have been recorded so far.
+
+    It replays them, so no other thread may be running the model's code. `is_urgent` says that the
+    next call is a long time away. Raises ModelError, RebuildModel.
+    """
+    findings: Findings | None = model.hints.findings
+    if findings is not None and findings.listener is not None:
+        findings.listener(is_urgent)
 
 
 def record_failure(model: Model, failed: StepFailed | None) -> None:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from roamcheck.checker.options import SamplingOptions
+from roamcheck.checker.text import plural
 
 from .failures import NO_EXCEPTION
 from .verdict import SYMMETRY, Exploration, Growth
@@ -71,6 +72,18 @@ class Stats:
         """The name of the `constraint` function, followed by any other bounds."""
         return self.bounds and self.bounds.removeprefix("constraint=")
 
+    def coverage(self) -> str:
+        """Return how much was searched, in a few words."""
+        if self.sampling is not None:
+            return f"{plural(self.examples, 'run')} sampled"
+        states = plural(self.states, "state")
+        if not self.complete:
+            return f"stopped after {states}"
+        scope = " within the bounds" if self.bounded else ""
+        if self.reductions:
+            return f"reduced to {states}{scope}, all explored"
+        return f"all {states}{scope} explored"
+
     def extent(self) -> str:
         """Return the counts as a phrase."""
         if self.sampling is not None:
@@ -89,10 +102,9 @@ class Stats:
         """Return the counts, the collision odds and the reductions as lines of text."""
         if self.sampling is not None:
             return [f"{self.extent()}; {self.seconds:.2f} s"]
-        comparison = "states are compared exactly"
+        lines = [f"{self.extent()}; {self.seconds:.2f} s"]
         if self.collision_bound:
-            comparison = f"fingerprints collide with probability < {self.collision_bound:.0e}"
-        lines = [f"{self.extent()}; {comparison}; {self.seconds:.2f} s"]
+            lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
         if self.bounds == NO_EXCEPTION:
             lines.append(f"bounded by {NO_EXCEPTION}: an execution ends where a handler raises")
         elif self.bounded:
@@ -111,7 +123,7 @@ class Stats:
             lines.append(
                 f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
             )
-        return [*lines, *self.notes]
+        return [*lines, *(line for note in self.notes for line in note.splitlines())]
 
     def to_json(self) -> dict[str, Any]:
         common = {

@@ -335,7 +335,7 @@ def adding(limit=9):
     [
         ("--set=limit=9", "holds\n"),
         ("--set=limit=2", "holds (bounded)"),
-        ("--max-depth=1", "holds-within"),
+        ("--max-depth=1", "undecided"),
     ],
 )
 def test_network_without_properties_shows_the_verdict_of_no_exception(option, verdict, tmp_path):

@@ -47,7 +47,7 @@ def test_result_states_the_fault_model_with_the_final_tick(run, options):
 
 
 def test_failed_assertion_states_the_fault_model():
-    with pytest.raises(AssertionError, match="fault model: no crashes, partitions or disconnects"):
+    with pytest.raises(AssertionError, match="assumes: reliable FIFO links"):
         check(pair(always=[few])).assert_holds()
 
 
@@ -87,4 +87,4 @@ def test_sweep_states_fault_models_and_its_traces_replay_in_a_new_process(
     assert phrase in "; ".join(summary["combinations"][-1]["fault_model"])
     command = [sys.executable, "-m", "roamcheck", "replay", summary["causes"][0]["trace"]]
     replayed = subprocess.run([*command, "--model", model], capture_output=True, check=True)
-    assert b"fault model: " in replayed.stdout
+    assert b"assumes: " in replayed.stdout

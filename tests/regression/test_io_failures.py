@@ -41,7 +41,8 @@ def test_json_file_is_written_after_stdout_closes(channel, tmp_path):
     names = ["child-above-parent", "client-migration"]
     process = run("check", *names, "--json", "result.json", cwd=tmp_path, stdout=output)
     os.close(output)
-    assert (process.returncode, process.stderr) == (1, "")
+    assert process.returncode == 1
+    assert "error" not in process.stderr.lower()  # a slow check may announce its violations
     result = map(json.loads, (tmp_path / "result.json").read_text().splitlines())
     assert [record["scenario"] for record in result] == names
 

@@ -149,6 +149,7 @@ def test_api_examples_print_the_documented_output(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(folder)
+    monkeypatch.setenv("COLUMNS", "80")
     name = "docs/reference/api.md"
     # A blank line in place of each fence ends the expected output and keeps the line numbers.
     text = re.sub(r"^```\w*$", "", PAGES[name], flags=re.MULTILINE)

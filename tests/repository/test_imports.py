@@ -56,7 +56,7 @@ PUBSUB_USERS = (
     "checker/sweeps/scenarios/",
 )
 MAX_MODULES_PER_FOLDER = 24
-MAY_PRINT = {"app/report.py", "app/cli.py", "app/_parent/__main__.py"}
+MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
 MAY_PRINT |= {"checker/sweeps/isolation.py"}  # only flushes what the jobs have printed
 MAX_FILE_LINES = 1000
 MACHINE_PATH = re.compile(r"(?<![\w.~}-])/(?:work|root|home|Users|tmp)/[\w.-]")

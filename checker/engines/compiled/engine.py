@@ -6,6 +6,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from time import monotonic
+from weakref import proxy
 
 import numpy as np
 
@@ -13,7 +14,7 @@ from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.partial_order.trial import is_reducible
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.verdicts.findings import record
+from roamcheck.checker.verdicts.findings import is_awaited, publish, record
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     NETWORK_KINDS,
@@ -84,6 +85,8 @@ def explore(
         )
         if not model.declares_quiescence:
             search.quiescence = QuiescenceChecker(model)
+        if is_awaited(model):
+            search.between_batches = ViolationPublisher(search, model)
         return search
 
     # Debug mode reduces from the start. Otherwise a sample decides whether reduction pays.
@@ -199,6 +202,29 @@ def record_violations(search: CompiledSearch, model: Model) -> dict[str, Counter
             paths.update(search.quiescence.counterexamples(search.path))
         record(model, paths, count(search), are_shortest=search.reduction is None)
     return paths
+
+
+class ViolationPublisher:
+    """Hands a running search's violations to the check, between two batches."""
+
+    def __init__(self, search: CompiledSearch, model: Model) -> None:
+        self.search = proxy(search)  # a cycle would keep a discarded search's states in memory
+        self.model = model
+        self.recorded = 0  # the number of violations
+
+    def __call__(self) -> None:
+        search = self.search
+        # The committing thread writes the paths and runs the user's properties, so it must be idle.
+        # Waiting for it is slow, and happens only once for each violation.
+        if self.count_violations() > self.recorded:
+            search.drain()
+            self.recorded = self.count_violations()
+            record_violations(search, self.model)
+            publish(self.model, is_urgent=True)
+
+    def count_violations(self) -> int:
+        quiescence = self.search.quiescence
+        return len(self.search.violations) + (len(quiescence.violations) if quiescence else 0)
 
 
 def build_result(

@@ -93,6 +93,7 @@ class CompiledSearch(BatchExpander):
         # Under symmetry reduction, this gives all renamings of a state one fingerprint.
         self.orbits = None if symmetry is None else OrbitFingerprints(self, symmetry)
         self.spare_buffers: list[Candidates] = []  # of committed batches, for reuse
+        self.between_batches: Callable[[], None] = lambda: None  # it may call `drain`
         # Expanded batches. The first may be in the middle of its commit.
         self.pending: deque[ExpandedBatch] = deque()
         # Waits until a condition holds or the committing thread ends; returns whether it ended.
@@ -125,6 +126,7 @@ class CompiledSearch(BatchExpander):
             starts_level = True
             for batch in self.batches(level):
                 check_interrupt()
+                self.between_batches()
                 if observe is not None and (now := monotonic()) >= next_report:
                     # The committing thread publishes a chunk just before it counts its states.
                     frontier = max(len(batch), self.states - batch.first)

@@ -22,7 +22,7 @@ from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.storage.scratch import scratch
 from roamcheck.checker.system import ModelBuilder
-from roamcheck.checker.verdicts.findings import record
+from roamcheck.checker.verdicts.findings import is_awaited, publish, record
 from roamcheck.checker.verdicts.verdict import (
     BASIC_KINDS,
     LIVENESS_KINDS,
@@ -147,7 +147,7 @@ def run_search(
         with defer_interrupts():
             # A limit, a violation or a failed step ends the search, but is not an error.
             with suppress(StopSearch):
-                search.explore(observe)
+                search.explore(observe, violation_publisher(search))
                 is_exhausted = True
             cycles = check_liveness(search, is_exhausted)
         complete = is_exhausted
@@ -211,6 +211,20 @@ def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
         paths = search.counterexamples()
         record(search.model, paths, count(search), are_shortest=True)
     return paths
+
+
+def violation_publisher(search: DistributedSearch) -> Callable[[], None]:
+    """Return a function that hands the violations so far to the check, between two levels."""
+    recorded = 0
+
+    def publish_violations() -> None:
+        nonlocal recorded
+        if is_awaited(search.model) and len(search.violations) > recorded:
+            recorded = len(search.violations)
+            record_violations(search)
+        publish(search.model)
+
+    return publish_violations
 
 
 def make_exploration(

@@ -136,7 +136,11 @@ class DistributedSearch:
 
     # ---- levels ----------------------------------------------------------------------------------
 
-    def explore(self, observe: Callable[[Progress], None] | None) -> None:
+    def explore(
+        self,
+        observe: Callable[[Progress], None] | None,
+        between_levels: Callable[[], None] = lambda: None,
+    ) -> None:
         """Expand levels until no new state is found.
 
         Raises StopSearch at a limit, StoreError, CheckpointError, CorruptDataError.
@@ -158,6 +162,7 @@ class DistributedSearch:
             self.save()
             if self.is_at_limit() or self.is_at_first_violation():
                 raise StopSearch
+            between_levels()
             self.cluster.watch(report_progress)  # repeated during a long level
             report_progress()
             check_interrupt()

@@ -11,9 +11,11 @@ from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.properties import LIVENESS
 from roamcheck.checker.traces.violations import find_violations
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.findings import publish, record
 from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
     Counterexample,
+    Counts,
     HoldsWithin,
     Unknown,
     Verdict,
@@ -234,6 +236,7 @@ class Sampler:
         check_interrupt()
         if self.seconds is not None and self.elapsed >= self.seconds:
             raise StopSampling
+        self._guarded(publish, self.model)
         if self.observe is not None and monotonic() >= self._next_report:
             self.observe(
                 SamplingProgress(
@@ -271,6 +274,8 @@ class Sampler:
                 self.counterexamples[name] = SampledCounterexample(
                     path, self.run_count if previous is None else previous.example
                 )
+                counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
+                record(self.model, {name: path}, counts)
         self.pending -= run.violations.keys()
 
     def verdict(self, property_index: int, strategy: str) -> Verdict:

@@ -20,7 +20,9 @@ from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.storage.files import require_writable_folder
 from roamcheck.checker.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.system import ModelBuilder, System
+from roamcheck.checker.traces.early import Announcer, ViolationListener
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.findings import Findings
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Violated, path_of
 from roamcheck.model import formats
@@ -36,11 +38,13 @@ def search_system(
     system: System,
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None = None,
+    on_violation: ViolationListener | None = None,
 ) -> Result:
     """Sample executions of the system. After Ctrl-C, the result holds what was found so far.
 
     If `options.compare` is set, a breadth-first search of up to that many states then determines
-    whether each trace is a shortest one.
+    whether each trace is a shortest one. `on_violation` learns of violations while a long search
+    goes on, before they are shrunk.
     """
     options.validate()
     builder = system.builder()
@@ -49,8 +53,13 @@ def search_system(
         return make_result(builder, options.strategy, None, {}, Stats(sampling=options))
     if options.database is not None:
         prepare_database(options.database)
+    announcer = None
+    if on_violation is not None:
+        announcer = Announcer(builder, Findings(), on_violation, options.strategy, options.seed)
     # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
-    result = builder.with_model(partial(search_model, builder, options, progress, monotonic()))
+    result = builder.with_model(
+        partial(search_model, builder, options, progress, announcer, monotonic())
+    )
     if result.stats.interrupted or not result.traces or not options.compare:
         return result
     lengths = builder.with_model(partial(shortest_lengths, result.traces, options.compare))
@@ -68,6 +77,7 @@ def search_model(
     builder: ModelBuilder,
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None,
+    announcer: Announcer | None,
     start_time: float,
     model: Model,
 ) -> Result:
@@ -76,8 +86,12 @@ def search_model(
     The model is built again when a step reveals behaviour that it lacks. `start_time` is the
     `monotonic()` time at which the first attempt began.
     """
+    watched = model
+    if announcer is not None:
+        announcer.findings.listener = partial(announcer.announce, model)
+        watched = announcer.findings.watch(model)
     sampler = Sampler(
-        model,
+        watched,
         measures=builder.measures(),
         examples=options.examples,
         max_steps=options.max_steps,

@@ -2,9 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.text import plural
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
+
+NOTICES: dict[str | None, str] = {
+    "together": "both ends detect a disconnect at once",
+    "apart": "each end detects a disconnect separately",
+}
+IN_FLIGHT: dict[str | None, str] = {
+    "returned": "events on a failed link return {when}",
+    "lost": "events on a failed link are lost",
+    "doubtful": "events on a failed link return {when}, perhaps also a delivered one",
+}
 
 
 def readings_label(config: ScenarioConfig) -> str:
@@ -35,29 +48,35 @@ def readings_text(config: ScenarioConfig) -> str:
     )
 
 
-def assumptions_text(config: ScenarioConfig) -> str:
-    """Return the network assumptions in one line, starting with their preset (the world)."""
-    return f"world {config.assume.world_text()}; {network_text(config)}"
+def assumed(config: ScenarioConfig) -> Iterator[str]:
+    """Yield a phrase for each assumption about the network, starting with their preset."""
+    assume = config.assume.with_world_defaults()
+    yield f"world {assume.world_text()} ({NOTICES[assume.notice]})"
+    # This protocol has only heartbeats.
+    if config.protocol != OVERLAY:
+        yield from message_assumptions(config)
+    if (overlay := config.scenario.overlay) is not None:
+        # `misses` is the number of missed rounds that a broker tolerates.
+        yield f"a broker tolerates {plural(overlay.misses, 'missed heartbeat')}"
+        for fate, count in (("lost", overlay.lost), ("late", overlay.late)):
+            if count:
+                yield f"at most {plural(count, f'{fate} heartbeat')}"
+        # The fixed assumptions of the heartbeat model, by their names in the manual.
+        yield f"heartbeats: flood, timeout{'' if config.protocol == OVERLAY else ', exchange'}"
 
 
-def network_text(config: ScenarioConfig) -> str:
-    """Return the assumptions about links, radio and heartbeats, without the world."""
-    assume = config.assume
+def message_assumptions(config: ScenarioConfig) -> Iterator[str]:
+    assume = config.assume.with_world_defaults()
     free = config.scenario.free
-    radio: str = assume.radio
-    if radio != "reliable":
-        # An unreliable radio shows its budget of losses, and the kinds of message if restricted.
-        kinds = f", {' '.join(assume.lossy)}" if assume.lossy else ""
-        radio += f"({free.losses}{kinds})"
-    brokers = f"in-flight={assume.in_flight}, client-links={assume.client_links}, radio={radio}"
+    when = "at once" if assume.bounce == "atomic" else "later"
+    yield IN_FLIGHT[assume.in_flight].format(when=when)
+    if assume.client_links == "instant":
+        yield "instant client links"
+    if assume.radio == "reliable":
+        yield "reliable radio"
+    else:
+        kinds = f" ({' '.join(assume.lossy)})" if assume.lossy else ""
+        awareness = "which the sender detects" if assume.radio == "detected" else "silently"
+        yield f"the radio loses at most {plural(free.losses, 'message')}{kinds}, {awareness}"
     if free.repeats:
-        brokers += f", repeats={free.repeats}"
-    overlay = config.scenario.overlay
-    if overlay is None:
-        return brokers
-    budgets = {"lost": overlay.lost, "late": overlay.late}
-    faults = "".join(f", {name}={count}" for name, count in budgets.items() if count)
-    # `misses` is the number of missed rounds that a broker tolerates. The words after the numbers
-    # name fixed assumptions of the heartbeat model.
-    heartbeats = f"heartbeats: misses={overlay.misses}{faults}, flood, timeout"
-    return heartbeats if config.protocol == OVERLAY else f"{heartbeats}, exchange; {brokers}"
+        yield f"at most {plural(free.repeats, 'premature retransmission')}"

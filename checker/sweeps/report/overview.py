@@ -15,6 +15,7 @@ from math import sqrt
 from typing import Any
 
 from roamcheck.checker.result import display_status
+from roamcheck.checker.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.spec.properties import PROPERTIES
 
@@ -91,10 +92,6 @@ class Counts:
 
 
 HeatMap = dict[Group, dict[str, Counts]]  # by column, then by property
-
-
-def plural(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 # ---- the result ----------------------------------------------------------------------------------

@@ -125,8 +125,9 @@ def test_pytest_failure_shows_the_counterexample_without_traceback(pytester):
     result.stdout.fnmatch_lines(
         [
             "*.py:2: no-routing-loop is violated, and was expected to hold",
-            "child-above-parent  *",
-            "protocol mft-pubsub (*), readings printed, *",
+            "child-above-parent",
+            "protocol mft-pubsub (*), readings printed",
+            "assumes: world ideal *",
             "a shortest counterexample, 4 steps:",
             "   1  b4 migrates to b1   [[]5a*",
             "        path = b1 → b4 → b3 → b4",

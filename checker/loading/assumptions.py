@@ -1,0 +1,48 @@
+"""What a network's verdicts assume, in words. What cannot matter to the network is left out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from roamcheck.model.compiler.faults.base import at_most
+from roamcheck.model.compiler.faults.registry import fault_model
+from roamcheck.model.network import ALL, Network
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.handlers import has_method
+
+
+def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
+    """Yield a phrase for each assumption of a valid network."""
+    yield from link_assumptions(net)
+    # The fault model also lists the faults that are absent, as "no crashes or partitions".
+    yield from (text for text in fault_model(net, branch_limits) if not text.startswith("no "))
+    if net.world == "ideal":
+        yield "both ends detect a disconnect at once (world ideal)"
+    elif net.disconnects:
+        yield "each end detects a disconnect separately"
+    # With a latency, durations decide when timers fire.
+    if net.latency is None and has_timeouts(net):
+        early = at_most(net.early, "early timeout", "early timeouts")
+        yield early if net.early else "peer timers never fire early"
+    if net.may and net.at_most != ALL:
+        yield at_most(net.at_most, "optional move", "optional moves")
+
+
+def link_assumptions(net: Network) -> Iterator[str]:
+    reliable = "" if net.losses or net.duplicates else "reliable "
+    yield f"{reliable}FIFO links" if net.order == "fifo" else f"{reliable}links that may reorder"
+    if synchronous := sorted({"–".join(sorted(link)) for link in net.at_once}):
+        yield f"synchronous delivery on {', '.join(synchronous)}"
+    # The fault model states the budgets that are given by link.
+    if net.losses and not isinstance(net.losses, Mapping):
+        yield at_most(net.losses, "lost message", "lost messages")
+    if net.losses and net.loss_told:
+        yield "a lost message returns to its sender"
+    if net.duplicates and not isinstance(net.duplicates, Mapping):
+        yield at_most(net.duplicates, "duplicate", "duplicates")
+
+
+def has_timeouts(net: Network) -> bool:
+    nodes = (node for nodes in net.initial_nodes() for node in nodes.values())
+    kinds = (node.kind if isinstance(node, Blueprint) else type(node) for node in nodes)
+    return any(has_method(kind, "timeout") for kind in kinds)

@@ -281,6 +281,6 @@ class Cluster:
             await self.nodes[v].request("parts", of=u, sent=sent)
         await self.dial([pair[:2] for pair in (*change.opens, *change.meets)])
         is_done = await self.send_parts(parts, actor, action)
-        if is_done and change.ground is not None:  # the environment's new state
-            self.view.ground = change.ground
+        if is_done and change.environment is not None:  # the environment's new state
+            self.view.ground = change.environment
         return is_done

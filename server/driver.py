@@ -225,7 +225,7 @@ class Driver:
             for move in options
             if move.actor != first.actor and self.is_injection(move)
         }
-        # A concurrent `Tell` would release a node that is held for a change of its links.
+        # A concurrent `Inject` would release a node that is held for a change of its links.
         others = [
             move
             for move in injections.values()

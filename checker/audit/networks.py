@@ -192,7 +192,7 @@ class NetworkExecutor(Executor):
         self.direct = {
             name: DirectProperty(layout, kind, *funcs) for name, (kind, funcs) in declared.items()
         }
-        self.within = network.within and DirectProperty(layout, None, network.within)
+        self.within = network.constraint and DirectProperty(layout, None, network.constraint)
         bounds = StateConstraints()
         for fault in layout.faults:
             fault.add_bounds(bounds)
@@ -211,7 +211,7 @@ class NetworkExecutor(Executor):
     def start(self) -> State:
         """Start new objects in a random order."""
         layout = self.layout
-        # An `at_once` receiver may defer a message from `start`, in some orders or choices only.
+        # A `synchronous` receiver may defer a message from `start`, in some orders or choices only.
         for _ in range(MAX_STARTS):
             slots = self.rng.choice(self.unstarted)
             order = self.rng.sample([*layout.nodes], len(layout.nodes))

@@ -43,7 +43,7 @@ class Function(NamedTuple):
 class DirectProperty:
     """One function, or the trigger and response of a leads-to property.
 
-    A `kind` of None marks the state constraint `within`.
+    A `kind` of None marks the state constraint `constraint`.
     """
 
     def __init__(

@@ -43,7 +43,7 @@ class SharedArguments:
         network = self.network
         nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
         scan = Scan(self.shared.is_harmless)
-        scan.add("", (*property_functions(network), *function_moves(network), network.ground))
+        scan.add("", (*property_functions(network), *function_moves(network), network.environment))
         scan.add("", tuple(node for node in nodes if not isinstance(node, Blueprint)))
         return scan.visited
 

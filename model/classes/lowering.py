@@ -16,7 +16,7 @@ from typing import Any
 from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.set_warnings import observes_send_order, set_warnings
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
-from roamcheck.model.network import Network, Tell
+from roamcheck.model.network import Inject, Network
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.holes import NO_SOURCE
@@ -248,14 +248,14 @@ class Lowering:
 
 
 def pack_moves(entry: Any, views: ObjectLayer) -> Any:
-    """Return a move, or nested lists of moves, with each `Tell` message made immutable."""
+    """Return a move, or nested lists of moves, with each `Inject` message made immutable."""
     if isinstance(entry, list | tuple):
         return [pack_moves(part, views) for part in entry]
-    return Tell(entry.to, views.pack(entry.message)) if isinstance(entry, Tell) else entry
+    return Inject(entry.to, views.pack(entry.message)) if isinstance(entry, Inject) else entry
 
 
 def guard_roots(network: Network) -> Iterator[object]:
     """Yield the values that the network passes to its nodes, and its property functions."""
     yield from ((blueprint.args, blueprint.kwargs) for blueprint in network.blueprints())
-    yield from ((move.message,) for move in network.all_moves() if isinstance(move, Tell))
+    yield from ((move.message,) for move in network.all_moves() if isinstance(move, Inject))
     yield from property_functions(network)

@@ -1,4 +1,4 @@
-"""The steps that act on nodes: Tell, Walk, Crash, Restart and `actions()`. Also move labels."""
+"""The steps that act on nodes: Inject, Walk, Crash, Restart and `actions()`. Also move labels."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from roamcheck.model.interface import Disabled, Step, StepKind
 from roamcheck.model.network import (
     Crash,
     Heal,
+    Inject,
     Move,
     Partition,
     Restart,
-    Tell,
     Walk,
     action_of,
     change_of,
@@ -36,14 +36,14 @@ def move_outcomes(
     """Yield the outcomes of a move, or why it is disabled.
 
     `slots` holds the values that the move reads. The last parameter is the dequeued message, which
-    a move does not have. A `Tell` without outcomes was deferred by its receiver.
+    a move does not have. An `Inject` without outcomes was deferred by its receiver.
     """
     execution = factory.layout.begin_step(slots)
     if disabled := unmet_precondition(move, execution):
         yield disabled
     elif outcomes := [after.outcome() for after in apply_move(move, execution)]:
         yield from outcomes
-    elif isinstance(move, Tell):
+    elif isinstance(move, Inject):
         yield factory.deferral(move.to, "receive")
 
 
@@ -81,7 +81,7 @@ def unmet_precondition(move: Move, execution: StepExecution) -> Disabled | None:
     match move:
         case Restart(node) if nodes[node].up:
             return Disabled(f"{node} has crashed")
-        case Tell(node) | Crash(node) | Walk(node) if not nodes[node].up:
+        case Inject(node) | Crash(node) | Walk(node) if not nodes[node].up:
             return Disabled(f"{node} is running")
         case Walk(node, leaves, joins):
             if leaves is not None and leaves not in nodes[node].links:
@@ -101,7 +101,7 @@ def move_label(move: Any) -> tuple[str, Arguments]:
         return "partition", (*groups, ("one_way", str(bool(move.one_way))))
     # A function move is named after the function. The suffix keeps it from being mistaken for a
     # built-in step of the same name.
-    if not isinstance(move, Tell | Walk | Crash | Restart | Heal):
+    if not isinstance(move, Inject | Walk | Crash | Restart | Heal):
         name = getattr(move, "__name__", "happens")
         return (name + MOVE_SUFFIX if name in RESERVED_ACTIONS else name), ()
     values = [(field.name, getattr(move, field.name)) for field in fields(move)]

@@ -118,7 +118,7 @@ class NetworkCompiler(NetworkLayout):
 
         That encoding has far fewer states. It is exact only while nothing observes whether a
         message has been delivered: fairness, quiescence, a link failure, a peer timer or
-        `net.under_way`. The last two are detected during the search (`observe_channels`).
+        `net.in_flight`. The last two are detected during the search (`observe_channels`).
         """
         net = self.net
         if not self.policy.set_channels or EXPLICIT in self.branch_limits:
@@ -172,21 +172,21 @@ class NetworkCompiler(NetworkLayout):
         """Yield the steps that fire a node's timers.
 
         With a `latency`, durations decide when they fire. Otherwise a timer that is named after a
-        peer waits for the messages in flight between the two, except for `net.early` times.
+        peer waits for the messages in flight between the two, except `net.early_timeouts` times.
         """
         if self.net.latency is not None:
             yield from timed_timeouts(self.factory, node)
             return
         timeouts = partial(UntimedTimeouts, self.factory, node, self.on_busy_timer)
         yield from timeouts(is_early=False).steps()
-        if self.net.early:
+        if self.net.early_timeouts:
             yield from timeouts(is_early=True).steps(self.budget_cost("early"))
 
     def on_busy_timer(self, node: str, peer: str) -> None:
         """Called when a timer that is named after a peer has to wait for a message in flight."""
         self.observe_channels()
-        if isinstance(self.net.early, DefaultBudget):
-            # The user did not choose `early`, so the check may have to warn about its default.
+        if isinstance(self.net.early_timeouts, DefaultBudget):
+            # The user did not choose this budget, so the check may have to warn about its default.
             self.deferred_timers[node] = peer
 
     def relink(self, node: str) -> Iterator[Step]:

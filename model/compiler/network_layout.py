@@ -20,10 +20,10 @@ from roamcheck.model.network import (
     Change,
     Crash,
     DefaultBudget,
+    Inject,
     Move,
     Network,
     Restart,
-    Tell,
     Walk,
 )
 from roamcheck.nodes.errors import ModelError
@@ -147,7 +147,7 @@ class NetworkLayout(NodeLayout):
         repeating = frozenset(end for end in ends if self.duplicates.limit(*end) == ALL)
         policy = LinkPolicy(
             is_fifo=net.order == "fifo",
-            synchronous=both_directions(net.at_once),
+            synchronous=both_directions(net.synchronous),
             returns_in_flight=True,
             reports_losses=net.loss_told,
             unlimited_losses=frozenset(end for end in ends if self.losses.limit(*end) == ALL),
@@ -204,7 +204,7 @@ class NetworkLayout(NodeLayout):
             *(("fallen", *end) for end in ends if end in half_open),
             *(("wish", name, "") for name in nodes if policy.has_dialling),
             *self.fault_slots,
-            *([GROUND] if net.ground is not None else []),
+            *([GROUND] if net.environment is not None else []),
             *([BUDGET] if self.moves or any(0 < n < ALL for n in budgets) else []),
             *([ORIGIN] if self.origin_nodes else []),
         ]
@@ -271,7 +271,9 @@ class NetworkLayout(NodeLayout):
         """Yield the slot values of each initial state before `start` is called."""
         net = self.net
         moves = tuple(range(len(self.moves)))
-        early = 0 if isinstance(net.early, DefaultBudget) else net.early  # digests include types
+        early = (
+            0 if isinstance(net.early_timeouts, DefaultBudget) else net.early_timeouts
+        )  # digests include types
         budget = NetworkBudget(
             moves=moves,
             at_most=net.at_most,
@@ -285,7 +287,7 @@ class NetworkLayout(NodeLayout):
         shared |= {name: False for name in self.names if has_tag(name, "fallen")}
         shared |= {
             name: value
-            for name, value in ((BUDGET, budget), (GROUND, net.ground))
+            for name, value in ((BUDGET, budget), (GROUND, net.environment))
             if name in shared
         }
         # Initial states whose nodes restart alike share an origin: the index of the first one.
@@ -594,7 +596,7 @@ def change_key(change: object) -> str:
 def nodes_of_move(move: Any) -> Iterator[str]:
     """Yield the nodes that a built-in move names."""
     match move:
-        case Tell(who):
+        case Inject(who):
             yield who
         case Walk(who, leaves, joins):
             yield from (name for name in (who, leaves, joins) if name is not None)

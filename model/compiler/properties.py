@@ -71,7 +71,7 @@ def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
     declarations += [(PropertyKind.EVERY_STEP, (func,)) for func in net.every_step]
     declarations += [(PropertyKind.LEADS_TO, tuple(pair)) for pair in net.leads_to]
     if net.rests:
-        # `rests` requires that the network becomes quiescent, and so has no function.
+        # `terminates` requires that the network becomes quiescent, and so has no function.
         declarations.append((PropertyKind.TERMINATION, ()))
     counts: Counter[str] = Counter()
     for kind, funcs in declarations:
@@ -103,8 +103,8 @@ def make_property(
 
 
 def compile_constraint(compiler: NetworkCompiler) -> tuple[Predicate, ...]:
-    """Return the predicates of the state constraint `within`."""
-    func = compiler.net.within
+    """Return the predicates of the state constraint `constraint`."""
+    func = compiler.net.constraint
     if func is None:
         return ()
     return tuple(instantiate(compiler, None, func))

@@ -6,7 +6,7 @@ from collections.abc import Container, Iterable, Iterator
 from inspect import unwrap
 from typing import Any
 
-from roamcheck.model.network import Network, Tell
+from roamcheck.model.network import Inject, Network
 from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.values.set_order import convert_sets, node_view
@@ -32,14 +32,14 @@ def set_warnings(
 
     nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
     frozen = [node for node in nodes if not isinstance(node, Blueprint)]
-    messages = [move.message for move in network.all_moves() if isinstance(move, Tell)]
+    messages = [move.message for move in network.all_moves() if isinstance(move, Inject)]
     properties: list[Any] = [*filter(None, property_functions(network))]
     scan = Scan(is_harmless=lambda path: False)
     if class_scan is not None:
         scan.visited |= class_scan.visited
         scan.code |= class_scan.code
-    scan.add("", (*frozen, *messages, *function_moves(network), *properties, network.ground))
-    inputs = [*class_nodes, *map(node_view, frozen), convert_sets(network.ground, CHOICE_SETS)]
+    scan.add("", (*frozen, *messages, *function_moves(network), *properties, network.environment))
+    inputs = [*class_nodes, *map(node_view, frozen), convert_sets(network.environment, CHOICE_SETS)]
     if class_scan is None:  # else they are copied for each delivery
         inputs += [convert_sets(message, CHOICE_SETS) for message in messages]
     functions = [unwrap(getattr(function, "func", function)) for function in properties]
@@ -58,13 +58,13 @@ def observes_send_order(network: Network) -> bool:
     """Return whether anything can see the order of one handler's sends to different nodes.
 
     A `sent` or `returned` handler can, since it is called for one send after another. So can a
-    network with `at_once` deliveries, which happen within the sender's step.
+    network with `synchronous` deliveries, which happen within the sender's step.
     """
     kinds = {
         node.kind if isinstance(node, Blueprint) else type(node)
         for nodes in network.initial_nodes()
         for node in nodes.values()
     }
-    return bool(network.at_once) or any(
+    return bool(network.synchronous) or any(
         callable(getattr(kind, event, None)) for kind in kinds for event in ("sent", "returned")
     )

@@ -1,7 +1,7 @@
 """The orders in which the nodes of a network must be started to reach every initial state.
 
 Nodes start concurrently, so the order in which they are listed means nothing. No `start` sees
-another's effects, but an `at_once` receiver or a monitor sees their sends one after another.
+another's effects, but a `synchronous` receiver or a monitor sees their sends one after another.
 
 Running all n! orders would be too slow. So the consequences of each `start` are treated as a
 *thread*, and the threads are interleaved, merging equal states. Where they commute that takes 2^n
@@ -38,8 +38,8 @@ Calls = tuple[tuple[str, tuple[Any, ...]], ...]  # for each observer, the calls 
 class Thread(NamedTuple):
     """What is left of the consequences of one node's `start`."""
 
-    hops: int  # the `at_once` links that its messages have crossed so far
-    messages: tuple[tuple[str, str, Any], ...]  # on `at_once` links: sender, receiver, message
+    hops: int  # the `synchronous` links that its messages have crossed so far
+    messages: tuple[tuple[str, str, Any], ...]  # on `synchronous` links: sender, receiver, message
     observations: tuple[Calls, ...]  # one entry per hop
 
 

@@ -285,7 +285,7 @@ class StepFactory:
         return outcomes or (self.deferral(v, "receive"),)
 
     def lose(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-        """Yield the steps that lose a message; with `loss_told`, its sender gets it back.
+        """Yield the steps that lose a message; with `return_lost`, its sender gets it back.
 
         `cost` charges the loss budget, and is None if that is unlimited. Nothing is lost while the
         link is down unnoticed ("fallen"). In `report_loss`, `rest` holds a FIFO channel's new value
@@ -501,7 +501,7 @@ class StepFactory:
         def ends_to_await(change: Change) -> Sequence[Channel]:
             """Return `awaited_ends`, or none for a change that no node observes."""
             # GROUND is the environment's state. Changing only that involves no link.
-            is_invisible = serves == GROUND and change == Change(ground=change.ground)
+            is_invisible = serves == GROUND and change == Change(environment=change.environment)
             return () if is_invisible else awaited_ends or ()
 
         @memoize
@@ -525,8 +525,8 @@ class StepFactory:
                     yield Disabled(f"{name} is running")
                     return
             execution = self.layout.begin_step(slots)
-            if change.ground is not None:
-                execution.values[GROUND] = change.ground
+            if change.environment is not None:
+                execution.values[GROUND] = change.environment
             ends = None if awaited_ends is None else ends_to_await(change)
             if disabled := execution.pending_detection(change, ends):
                 yield disabled

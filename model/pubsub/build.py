@@ -132,7 +132,7 @@ def overlay_only_step(
         change = move.effect(slots[ground])
         if isinstance(change, str):
             return Disabled(change)
-        slots[ground] = change.ground
+        slots[ground] = change.environment
         return None
 
     slot_cost = None if cost is None else (world.slot[BUDGET], cost)

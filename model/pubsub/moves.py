@@ -208,7 +208,7 @@ def link_down(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
 
     def effect(overlay: Overlay) -> Change | str:
         return (
-            Change(cuts=((u, v),), ground=overlay.without_link(u, v))
+            Change(cuts=((u, v),), environment=overlay.without_link(u, v))
             if overlay.is_up(u, v)
             else down
         )
@@ -246,7 +246,7 @@ def migrate(world: World, b: BrokerId, to: BrokerId) -> ScenarioAction:
         return Change(
             falls=() if old is None else ((b, old),),
             opens=opens,
-            ground=detached.after_migration(b, to),
+            environment=detached.after_migration(b, to),
         )
 
     parents = (
@@ -288,7 +288,7 @@ def merge(world: World, u: BrokerId, v: BrokerId) -> ScenarioAction:
         after = overlay.with_link(u, v).with_parent(u, v)
         after = replace(after, turning=(*overlay.turning, *((path,) if len(path) > 1 else ())))
         # An opened link is (the broker that moves, its new parent, its former parent).
-        return Change(opens=((u, v, overlay.parent(u)),), ground=after)
+        return Change(opens=((u, v, overlay.parent(u)),), environment=after)
 
     max_change = Change(opens=((u, v, None),))
     awaited_ends = ends_to_await(world, u, v)
@@ -323,7 +323,7 @@ def crash(world: World, b: BrokerId, volatile: bool) -> ScenarioAction:
             after = after.without_link(b, n)
         after = after.with_parent(b, None) if volatile else after
         falls = tuple((b, z) for z in (*clients, *neighbours))
-        return Change(falls=falls, ground=after, forgets=forgets)
+        return Change(falls=falls, environment=after, forgets=forgets)
 
     max_change = Change(
         falls=tuple((b, z) for z in (*clients, *world.linkable[b])), forgets=forgets
@@ -357,7 +357,7 @@ def turn(world: World, b: BrokerId) -> ScenarioAction:
         # `follows` runs the migration over an existing link: (broker, new parent, old parent).
         return Change(
             follows=((b, turns[b], overlay.parent(b)),) if migrates else (),
-            ground=overlay.after_turn(b),
+            environment=overlay.after_turn(b),
         )
 
     # `max_change` only bounds the slots accessed, which depend on b alone. The two parents are

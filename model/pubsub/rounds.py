@@ -132,7 +132,7 @@ class HeartbeatRounds:
 
         def change(overlay: HeartbeatOverlay) -> Change | str:
             after = effect(overlay)
-            return after if isinstance(after, str) else Change(ground=after)
+            return after if isinstance(after, str) else Change(environment=after)
 
         return ScenarioAction(
             action=action,
@@ -249,7 +249,7 @@ class HeartbeatRounds:
                 index = overlay.late.index((channel, beat))
                 after = replace(overlay, late=overlay.late[:index] + overlay.late[index + 1 :])
             if not self.accepts(i, beat):
-                return Change(ground=after)
+                return Change(environment=after)
             excluded = u if self.readings.broadcast == "all-but-source" else None
             after = after.with_member(i.follows(beat, u)).with_broadcast(b, beat, excluded)
             return self.next_hop_change(overlay, after, b)
@@ -277,7 +277,7 @@ class HeartbeatRounds:
         """
         # A model of the overlay alone has no pub/sub brokers to notify.
         if not self.world.broker:
-            return Change(ground=after)
+            return Change(environment=after)
         hop = after.member(b).hop
         old = overlay.member(b).hop
         after = replace(after, healed=tuple([other for other in overlay.healed if other != b]))
@@ -287,11 +287,11 @@ class HeartbeatRounds:
         )
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
         if hop is None or (hop == old and b not in overlay.healed):
-            return Change(falls=falls, parts=parts, ground=after)
+            return Change(falls=falls, parts=parts, environment=after)
         # (broker, new parent, former parent)
         joins = ((b, hop, overlay.parent(b)),)
         opens, follows = ((), joins) if link(b, hop) in overlay.links else (joins, ())
-        return Change(falls=falls, opens=opens, follows=follows, parts=parts, ground=after)
+        return Change(falls=falls, opens=opens, follows=follows, parts=parts, environment=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
         """Over-approximate the link changes when broker b leaves its parent (for u, if given).
@@ -342,8 +342,8 @@ class HeartbeatRounds:
             after = overlay.with_radio(radio)
             changes = self.world.broker and (pair in overlay.links) != (pair in after.links)
             if up:
-                return Change(meets=(pair,) if changes else (), ground=after)
-            return Change(cuts=(pair,) if changes or self.drains else (), ground=after)
+                return Change(meets=(pair,) if changes else (), environment=after)
+            return Change(cuts=(pair,) if changes or self.drains else (), environment=after)
 
         max_change = Change()
         if self.world.broker:
@@ -382,7 +382,7 @@ class HeartbeatRounds:
                 pair for pair in overlay.radio if b in pair and pair not in overlay.links
             )
             cuts = others if self.drains else ()
-            return Change(falls=falls, ground=after, cuts=cuts, forgets=forgets)
+            return Change(falls=falls, environment=after, cuts=cuts, forgets=forgets)
 
         forgets = (b,) if volatile and world.broker else ()
         cuts = tuple(link(b, z) for z in world.linkable[b]) if self.drains else ()

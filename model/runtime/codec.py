@@ -225,7 +225,7 @@ def network_definitions(layout: NodeLayout) -> list[Any]:
     """Return the classes and constants that the network's nodes and moves can send."""
     assert isinstance(layout, NetworkLayout), "scenarios have a fixed set of message types"
     nodes = [node for initial in layout.initial_nodes for node in initial.values()]
-    return definitions(nodes, layout.moves, layout.may, layout.net.settles, layout.net.ground)
+    return definitions(nodes, layout.moves, layout.may, layout.net.settles, layout.net.environment)
 
 
 def matches(logged: Any, expected: Any) -> bool:

@@ -74,7 +74,7 @@ class Environment:
         if isinstance(change, str) or not self.faults.allows(change, move.fault):
             return None
         # A change of more than the environment state also depends on the nodes and links.
-        if isinstance(change, Change) and change != Change(ground=change.ground):
+        if isinstance(change, Change) and change != Change(environment=change.environment):
             if not self.down.isdisjoint(change.required_nodes):
                 return None
             # The only faults that are a `Change` cut one link, which must still be live.

@@ -538,3 +538,12 @@ def test_interrupt_while_the_compiled_engine_starts_keeps_the_partial_result(mon
     record = json.loads(result.stdout)
     assert (result.returncode, record["complete"]) == (130, False)
     assert record["properties"]["well-formed"]["verdict"] == "holds-within"
+
+
+def test_help_puts_what_every_model_needs_before_the_bundled_protocols():
+    general, _, bundled = roamcheck("check", "--help").stdout.partition("\nBundled")
+    assert "--max-states" in general
+    assert "--master" in general
+    assert "--mutant" in bundled
+    own, _, bundled = roamcheck("--help").stdout.partition("Study the bundled")
+    assert all(f"  {name} " in part for name in ("sweep", "report") for part in (own, bundled))

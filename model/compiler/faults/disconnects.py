@@ -75,7 +75,7 @@ def cut_outcomes(
         return
     outcomes = [after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)]))]
     yield from outcomes
-    # If both ends notice in this step, a monitor or an `at_once` receiver can tell which is first.
+    # If both ends notice in this step, a monitor or a synchronous receiver can tell which is first.
     if layout.net.world == "ideal" and (layout.observers or layout.policy.synchronous):
         known = {*map(effect_key, outcomes)}
         try:

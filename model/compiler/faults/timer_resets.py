@@ -29,7 +29,7 @@ class TimerResets(Fault):
 
     @staticmethod
     def is_used(net: Network) -> bool:
-        return net.latency is None and bool(net.at_last or net.leads_to or net.rests)
+        return net.latency is None and bool(net.eventually_always or net.leads_to or net.terminates)
 
     def finish(self, execution: StepExecution) -> None:
         """Flip the bits of the timers that the step postponed; clear those of stopped timers."""

@@ -22,8 +22,8 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
         yield "each end detects a disconnect separately"
     # With a latency, durations decide when timers fire.
     if net.latency is None and has_timeouts(net):
-        early = at_most(net.early, "early timeout", "early timeouts")
-        yield early if net.early else "peer timers never fire early"
+        early = at_most(net.early_timeouts, "early timeout", "early timeouts")
+        yield early if net.early_timeouts else "peer timers never fire early"
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
 
@@ -31,12 +31,12 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
 def link_assumptions(net: Network) -> Iterator[str]:
     reliable = "" if net.losses or net.duplicates else "reliable "
     yield f"{reliable}FIFO links" if net.order == "fifo" else f"{reliable}links that may reorder"
-    if synchronous := sorted({"–".join(sorted(link)) for link in net.at_once}):
+    if synchronous := sorted({"–".join(sorted(link)) for link in net.synchronous}):
         yield f"synchronous delivery on {', '.join(synchronous)}"
     # The fault model states the budgets that are given by link.
     if net.losses and not isinstance(net.losses, Mapping):
         yield at_most(net.losses, "lost message", "lost messages")
-    if net.losses and net.loss_told:
+    if net.losses and net.return_lost:
         yield "a lost message returns to its sender"
     if net.duplicates and not isinstance(net.duplicates, Mapping):
         yield at_most(net.duplicates, "duplicate", "duplicates")

@@ -61,6 +61,11 @@ def function_moves(network: Network) -> Iterator[object]:
 
 
 def property_functions(network: Network) -> Iterator[object]:
-    yield from (*network.always, *network.at_rest, *network.at_last, *network.sometimes)
+    yield from (
+        *network.always,
+        *network.when_quiescent,
+        *network.eventually_always,
+        *network.sometimes,
+    )
     yield from network.every_step
-    yield from (network.within, *(function for pair in network.leads_to for function in pair))
+    yield from (network.constraint, *(function for pair in network.leads_to for function in pair))

@@ -123,7 +123,13 @@ class NetworkCompiler(NetworkLayout):
         net = self.net
         if not self.policy.set_channels or EXPLICIT in self.branch_limits:
             return False
-        observers = (net.at_rest, net.at_last, net.leads_to, net.rests, self.breakable_links)
+        observers = (
+            net.when_quiescent,
+            net.eventually_always,
+            net.leads_to,
+            net.terminates,
+            self.breakable_links,
+        )
         return PERSISTENT in self.branch_limits or not (any(observers) or net.capacity < ALL)
 
     def observe_channels(self) -> None:

@@ -149,7 +149,7 @@ class NetworkLayout(NodeLayout):
             is_fifo=net.order == "fifo",
             synchronous=both_directions(net.synchronous),
             returns_in_flight=True,
-            reports_losses=net.loss_told,
+            reports_losses=net.return_lost,
             unlimited_losses=frozenset(end for end in ends if self.losses.limit(*end) == ALL),
             set_channels=repeating if net.order == "any" else frozenset(),
             has_dialling=has_dialling,
@@ -196,7 +196,7 @@ class NetworkLayout(NodeLayout):
         returns = [c for c in channels if c in half_open and self.has_handler(c[0], "returned")]
         # A budget of 0 or ALL (unlimited) never changes, so it needs no slot.
         faults = (*self.losses.counters, *self.duplicates.counters)
-        budgets = (net.at_most if self.may else 0, *faults, net.early)
+        budgets = (net.at_most if self.may else 0, *faults, net.early_timeouts)
         return [
             *nodes,
             *channels,

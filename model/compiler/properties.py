@@ -70,7 +70,7 @@ def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
     ]
     declarations += [(PropertyKind.EVERY_STEP, (func,)) for func in net.every_step]
     declarations += [(PropertyKind.LEADS_TO, tuple(pair)) for pair in net.leads_to]
-    if net.rests:
+    if net.terminates:
         # `terminates` requires that the network becomes quiescent, and so has no function.
         declarations.append((PropertyKind.TERMINATION, ()))
     counts: Counter[str] = Counter()

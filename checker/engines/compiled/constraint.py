@@ -52,7 +52,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 def report_admitted(
     search: BatchExpander, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Inject `model.cut_offs` of the steps that it awaits, once for each of their reactions.
+    """Tell `model.cut_offs` of the steps that it awaits, once for each of their reactions.
 
     `indices` are the candidates that stay in bounds, and `origin` their rows in `batch`.
     """

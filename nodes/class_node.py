@@ -152,6 +152,7 @@ class Effects(ABC):
     """
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
+    references: Any  # the network's `References`, whose module imports this one
 
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:
         self.name = name
@@ -176,6 +177,10 @@ class Effects(ABC):
     def sort_key(self, value: Any) -> Any:
         """Return a key that orders a set's members in the same way in every process."""
         return canonical(value)
+
+    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
+        """Call a function of the checker, which the guards need not watch."""
+        return function(*arguments)
 
     def send(self, to: str, message: Any) -> None:
         if to is None:

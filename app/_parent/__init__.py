@@ -33,6 +33,10 @@ if TYPE_CHECKING:
     from roamcheck.checker.system import System as System
     from roamcheck.checker.traces.trace import Trace as Trace
     from roamcheck.checker.verdicts.stats import Stats as Stats
+    from roamcheck.model.history import Call as Call
+    from roamcheck.model.history import History as History
+    from roamcheck.model.history import Return as Return
+    from roamcheck.model.history import linearizable as linearizable
     from roamcheck.model.network import ALL as ALL
     from roamcheck.model.network import Change as Change
     from roamcheck.model.network import Crash as Crash
@@ -93,6 +97,7 @@ _EXPORTS = {
         "Tell",
         "Walk",
     ),
+    "roamcheck.model.history": ("Call", "History", "Return", "linearizable"),
     "roamcheck.app.api": ("check", "load", "replay", "search", "simulate", "sweep", "validate"),
     "roamcheck.nodes.errors": (
         "EngineSetupError",

@@ -16,9 +16,11 @@ from roamcheck.checker.traces.fault_text import (
     timer_changes,
     timer_deadlines,
 )
+from roamcheck.checker.traces.histories import history_slots, note_changes, without_histories
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdicts.failures import user_frames
+from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
 
@@ -150,7 +152,9 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
         return "", ""
     name = trace.property.replace("_", " ")
     violation = display_violation(trace.violation)
-    values = [f"{key} = {truncate(shorten_enums(text), 200)}" for key, text in violation.values]
+    shown = without_histories(violation, trace.model).values
+    values = [f"{key} = {truncate(shorten_enums(text), 200)}" for key, text in shown]
+    values += trace.call_lines()
     # `conjunct` is the text of the part of the property that failed.
     subject = violation.conjunct or name
     if violation != trace.violation:  # a built-in text, which does not name the property
@@ -163,9 +167,13 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
 def change_lines(step: TraceStep) -> list[str]:
     """Return what a step changes in the nodes, or the traceback if it raises."""
     before, after = node_states(step.model, step.before), node_states(step.model, step.after)
-    changes = [
-        SlotChange(name, text) for name in before for text in diff_values(before[name], after[name])
-    ]
+    histories = history_slots(step.model)
+    changes: list[SlotChange] = []
+    for name in before:
+        if name in histories:
+            changes += note_changes(name, step, histories[name])
+        else:
+            changes += (SlotChange(name, text) for text in diff_values(before[name], after[name]))
     if step.error is None:
         changes += (*timer_changes(step), *connection_changes(step))
     frames = user_frames(step.error) if step.error else ()
@@ -256,5 +264,9 @@ def build_arrow(message: fates.TrackedMessage, labels: tuple[str, ...]) -> Arrow
 
 
 def is_monitor(node: object) -> bool:
-    """Return whether the node observes all traffic, for which it needs no links."""
-    return method_of(node, "sent") is not None or method_of(node, "arrived") is not None
+    """Return whether the node observes all traffic or all calls, for which it needs no links."""
+    return (
+        is_history(node)
+        or method_of(node, "sent") is not None
+        or method_of(node, "arrived") is not None
+    )

@@ -11,12 +11,13 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.network_layout import WAITING_RECONNECT
+from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT
 from roamcheck.model.compiler.properties import (
     doubtful_pairs,
     partially_applied_properties,
     unseen_inputs,
 )
+from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, StepKind
 
 if TYPE_CHECKING:
@@ -58,6 +59,8 @@ def network_warnings(
         for name, scope in unseen_inputs(compiler):
             if name in holding:
                 yield Caveat(f"{name} was {scope}")
+        if model is not None:
+            yield from idle_histories(model, compiler, holding)
         if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
             yield Caveat('overlapping reconnects were not explored; use transport="tcp"')
         # One example is enough.
@@ -67,6 +70,21 @@ def network_warnings(
                 " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
                 " explicit Network(early_timeouts=0) silences this warning"
             )
+
+
+def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Caveat]:
+    """Yield a warning for each property that holds for a `History` in which no call returns."""
+    for name, node in compiler.nodes.items():
+        if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
+            continue
+        missing = "Return" if (name, "noted") in compiler.events_seen else "Call"
+        for prop in model.properties:
+            reads = (p.reads for p in prop.predicates if not p.reads_lazily)
+            if prop.name in holding and any(compiler.slot[name] in slots for slots in reads):
+                yield Caveat(
+                    f"{prop.name} holds vacuously: {name} saw no {missing}; in the clients, use"
+                    f" self.note({name!r}, {missing}(self.name, ...))"
+                )
 
 
 def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:

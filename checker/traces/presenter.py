@@ -24,6 +24,7 @@ from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from . import fates, fault_text
 from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display_value
 from .elapsed import is_tick
+from .histories import history_slots, note_changes
 from .links import LinkSlots
 from .trace import Presenter, Trace, TraceStep
 
@@ -150,12 +151,15 @@ class NodePresenter(Presenter):
     def changes(self, step: TraceStep) -> list[SlotChange]:
         """Return the changes of nodes first, then those of channels and other slots."""
         links = LinkSlots.of(step.model)
+        histories = history_slots(step.model)
         of_nodes: list[SlotChange] = []
         others: list[SlotChange] = []
         for slot, spec in enumerate(step.model.layout.slots):
             # Channels over tcp are left to `message_changes`, which names their connections.
             is_connection = links.channels.get(slot) in links.live.values()
-            if isinstance(step.before[slot], NodeState):
+            if spec.name in histories:
+                of_nodes += note_changes(spec.name, step, slot)
+            elif isinstance(step.before[slot], NodeState):
                 of_nodes += self.slot_changes(step, slot, is_channel=False)
             elif not is_connection and not spec.name.startswith(HIDDEN_SLOTS):
                 others += self.slot_changes(step, slot, is_channel=slot in links.channels)

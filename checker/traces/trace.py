@@ -31,6 +31,7 @@ from .changes import SlotChange, display_value
 from .display import display_violation
 from .elapsed import is_tick, tick_seconds
 from .fates import TrackedMessage
+from .histories import call_table, history_slots, without_histories
 from .links import LinkSlots
 from .published import message_data, message_kind
 
@@ -203,13 +204,20 @@ class Trace:
         """
         if self.violation is None:
             return None
-        shown = display_violation(self.violation)
+        shown = without_histories(display_violation(self.violation), self.model)
         for prop in self.model.properties if self.loop_start is not None else ():
             if prop.name == self.property and prop.kind in CYCLE_FAILURES:
                 return Violation(CYCLE_FAILURES[prop.kind], shown.values)
         if self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION:
             return shown
         return Violation(f"not true: {shown.conjunct}", shown.values)
+
+    def call_lines(self) -> list[str]:
+        """Return the table of calls of each `History` that the violation names."""
+        states = self.vectors
+        named = dict(self.violation.values) if self.violation else {}
+        slots = [s for name, s in history_slots(self.model).items() if name in named]
+        return [line for slot in slots for line in call_table(slot, states, self.steps)]
 
     def conclusion(self) -> list[str]:
         """Return the lines that state the violation, with its values or traceback."""
@@ -219,6 +227,7 @@ class Trace:
         return [
             f"   {self.outcome}: {violation.conjunct}",
             *(f"{INDENT}{name} = {value}" for name, value in violation.values),
+            *(INDENT + line for line in self.call_lines()),
             *(user_frames(error) if error is not None else ()),
             *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
         ]

@@ -105,6 +105,7 @@ class ScriptedCall(Effects):
         self.definition = definition
         self.node = node
         self.script = script
+        self.references = definition.references
         self.observes_send_order = definition.observes_send_order
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
@@ -120,6 +121,9 @@ class ScriptedCall(Effects):
             return self.definition.guards.paused(self.definition.packer.pack, message, noun)
         except ModelError as error:
             self.refuse(str(error))
+
+    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
+        return self.definition.guards.paused(function, *arguments)
 
     def pick(self, count: int) -> int:
         """Return the script's option for the next choice, or 0 beyond the script's end."""

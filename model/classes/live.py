@@ -68,6 +68,7 @@ class LiveCall(Effects):
         self.node = live.node  # passed to stubs
         # Makes an immutable copy of each message that the handler sends.
         self.packer = live.definition.packer
+        self.references = live.definition.references
         self.observes_send_order = live.observes_send_order
         self.chooser = chooser
         self.script: list[int] = []

@@ -14,6 +14,7 @@ from itertools import combinations, permutations
 from types import MappingProxyType
 from typing import Any, TypeVar
 
+from roamcheck.model.history import Return
 from roamcheck.model.interface import SlotSpec, Value, extend
 from roamcheck.model.network import (
     ALL,
@@ -42,7 +43,7 @@ from roamcheck.nodes.values.identity import (
     node_identity,
 )
 from roamcheck.nodes.values.set_order import call_order_free
-from roamcheck.nodes.values.snapshot import is_snapshot, node_class
+from roamcheck.nodes.values.snapshot import is_snapshot, node_class, unpack
 
 from .budget import FaultBudget, NetworkBudget
 from .channels import append_distinct, append_unordered
@@ -76,6 +77,7 @@ MAX_REACTIONS = 10_000  # memoized handler calls
 MONITOR_EVENTS = {"sent", "arrived", "noted"}
 DIAL_EVENTS = ("opened", "open_failed", "link_up")
 WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
+NOTED_RETURN = "noted return"  # another: a `History` has had a result to check
 
 
 class NetworkLayout(NodeLayout):
@@ -344,6 +346,8 @@ class NetworkLayout(NodeLayout):
             return outcomes
         if len(self.reactions) >= MAX_REACTIONS:
             self.reactions.clear()
+        if event == "noted" and isinstance(unpack(arguments[0]), Return):
+            self.events_seen.add((node_name, NOTED_RETURN))
         react = partial(
             state.react,
             node_name,

@@ -15,6 +15,7 @@ from itertools import product
 from operator import is_
 from typing import Any
 
+from roamcheck.model.history import is_history
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
 from roamcheck.nodes.analysis.field_reads import node_reads
@@ -455,7 +456,10 @@ def to_violation(
     if property_kind is None:
         return OUTSIDE_CONSTRAINT
     node_texts = [
-        (bindings[name], stable_str(node)) for name, node in arguments.items() if name != "net"
+        # The state of a `History` means nothing to its user. Traces list its calls instead.
+        (bindings[name], "History(…)" if is_history(node) else stable_str(node))
+        for name, node in arguments.items()
+        if name != "net"
     ]
     return Violation(result or description(func), tuple(node_texts), describes_failure=bool(result))
 

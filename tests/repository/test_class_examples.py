@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from classes import paxos, raft
 
-from roamcheck import ALL, Harness, check, load
+from roamcheck import ALL, Harness, check, load, replay
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 integration = pytest.mark.integration
@@ -79,6 +79,26 @@ def test_fault_model_example_has_the_documented_verdict(name, params, violated):
 def test_roaming_needs_reliable_wires():
     system = load(EXAMPLES / "classes/roaming.py", params={"packets": 1}, losses=1)
     check(system).assert_violated("all_played")
+
+
+@integration
+def test_kv_store_is_linearizable():
+    result = check_example("classes/kv_store")
+    assert (result.strict().ok, result.stats.states) == (True, 39_354)
+
+
+@integration
+def test_kv_store_with_local_reads_shows_the_stale_read(tmp_path):
+    system = load(EXAMPLES / "classes/kv_store.py", params={"local_reads": True})
+    result = check(system, first=True)["linearizable"]
+    assert result.reason == "c1's get('x') returns 1, but must return 2; history = History(…)"
+    result.trace.save(tmp_path / "stale.jsonl")
+    for trace in (result.trace, replay(tmp_path / "stale.jsonl", system)):
+        assert [line.strip() for line in trace.conclusion()[1:]] == [
+            "c1  put('x', 1) → None  steps 2–7",
+            "c2  put('x', 2) → None  steps 8–11",
+            "c1  get('x')    → 1     steps 12–14  must return 2",
+        ]
 
 
 @integration

@@ -1,0 +1,374 @@
+"""`History`: a monitor that decides linearizability while the calls and returns arrive.
+
+A history is linearizable if each call can take effect at one instant before its return, so that a
+sequential specification gives the same results (Herlihy and Wing, 1990). A log of the history would
+tell apart all executions that differ in any past operation. So the monitor keeps only what the
+future depends on: the pending calls, and every *possibility*, which is a state of the specification
+with the results of those pending calls that have taken effect.
+
+* A call adds all possibilities that follow if pending calls take effect, in any order.
+* A return keeps the possibilities in which its call has taken effect with that result. If there is
+  none, the history is not linearizable.
+* A client that calls again *abandons* its pending call. That may still take effect, at any time.
+
+The monitor computes on forms, which are hashable whatever the user's values are. But it stores
+objects, in sets: symmetry reduction must rename them, and no sorted order survives a renaming.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from functools import cache
+from types import MethodType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.class_node import Blueprint, Node, handler_effects
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.forms import Form, UnsupportedState
+from roamcheck.nodes.values.freezing import freeze
+from roamcheck.nodes.values.sets import CHOICE_SETS
+from roamcheck.nodes.values.snapshot import node_class
+from roamcheck.nodes.values.thawing import thaw
+
+from .compiler.text import stable_repr
+
+
+@dataclass(frozen=True, init=False, repr=False)
+class Call:
+    """A note for a `History`: `client` begins the operation `method(*args, **kwargs)`."""
+
+    client: Any
+    method: str
+    args: tuple[Any, ...]
+    kwargs: tuple[tuple[str, Any], ...]  # pairs, so that a frozen node can send it
+
+    def __init__(self, client: Any, method: str, /, *args: Any, **kwargs: Any) -> None:
+        vars(self).update(client=client, method=method, args=args, kwargs=tuple(kwargs.items()))
+
+    def argument_texts(self) -> list[str]:
+        keywords = (f"{name}={stable_repr(value)}" for name, value in self.kwargs)
+        return [*map(stable_repr, self.args), *keywords]
+
+    def operation_text(self) -> str:
+        """Return the call as its client would write it, such as "put('x', 1)"."""
+        return f"{self.method}({', '.join(self.argument_texts())})"
+
+    def __repr__(self) -> str:
+        parts = [stable_repr(self.client), stable_repr(self.method), *self.argument_texts()]
+        return f"Call({', '.join(parts)})"
+
+
+@dataclass(frozen=True)
+class Return:
+    """A note for a `History`: the latest call of `client` ends with the result `value`."""
+
+    client: Any
+    value: Any = None
+
+
+@dataclass(eq=False)
+class Member:
+    """Lets a set hold a value that is unhashable, or equal to another member."""
+
+    value: Any
+
+
+def as_set(values: Iterable[Any]) -> frozenset[Member]:
+    return frozenset(map(Member, values))
+
+
+def values_in(members: frozenset[Member]) -> list[Any]:
+    """Return the values in an arbitrary order, which is not a choice for the checker to explore."""
+    return [member.value for member in frozenset.__iter__(members)]
+
+
+@dataclass(eq=False)
+class Failure:
+    """The first return that no order of the calls explains."""
+
+    returned: Return
+    call: Call | None  # None if the client had none pending
+    allowed: frozenset[Member] = frozenset()  # the results that the call could have had
+    errors: frozenset[Member] = frozenset()  # if there are none: the exceptions' class names
+
+    def expectation(self) -> str:
+        """Say what should have happened, as in "must return 1"."""
+        if self.call is None:
+            return "no call is pending"
+        if self.allowed:
+            return f"must return {alternatives(map(stable_repr, values_in(self.allowed)))}"
+        return f"the specification raises {alternatives(values_in(self.errors))}"
+
+    def __str__(self) -> str:
+        subject = client_text(self.returned.client)
+        if self.call is not None:
+            subject += f"'s {self.call.operation_text()}"
+        return f"{subject} returns {stable_repr(self.returned.value)}, but {self.expectation()}"
+
+
+def alternatives(texts: Iterable[str]) -> str:
+    return " or ".join(sorted(set(texts)))
+
+
+def client_text(client: Any) -> str:
+    return client if isinstance(client, str) else stable_repr(client)
+
+
+class History(Node):
+    """A monitor that compares the clients' operations with a sequential specification.
+
+        class Register:
+            def __init__(self): self.value = None
+            def put(self, value): self.value = value
+            def get(self): return self.value
+
+        self.note("history", Call(self.name, "put", 1))  # in a client
+        self.note("history", Return(self.name, None))
+
+        Network({..., "history": History(Register)}, always=[linearizable])
+
+    `specification(*args, **kwargs)` builds the object in its initial state. A call cannot take
+    effect in a state in which its method raises. One that never returns may or may not take effect.
+    """
+
+    durable = ("pending", "possible", "failure")  # forgetting the past would hide violations
+
+    def __init__(self, specification: Callable[..., Any], /, *args: Any, **kwargs: Any) -> None:
+        if not callable(specification):
+            raise ModelError(
+                "History needs a class, or a function that builds the specification, as in"
+                f" History(Register); got {stable_repr(specification)}"
+            )
+        state = specification(*args, **kwargs)
+        if state is None or isinstance(state, Blueprint):
+            found = "None" if state is None else "a Node"
+            raise ModelError(f"the specification is {found}: build an object of an ordinary class")
+        codec = Codec()
+        self.pending: frozenset[Member] = frozenset()  # of calls
+        self.possible = codec.store([Possibility(codec.freeze(state, "the specification"))])
+        self.failure: Failure | None = None
+
+    def noted(self, word: Call | Return) -> None:
+        if not isinstance(word, Call | Return):
+            raise ModelError(
+                "a History takes only Call(client, method, ...) and Return(client, value)"
+            )
+        if self.failure is not None:
+            return
+        codec = Codec()
+        search = Linearizations(codec, values_in(self.pending), codec.load(self.possible))
+        if isinstance(word, Call):
+            search.begin(word)
+        else:
+            self.failure = search.end(word)
+        # After a failure nothing else matters, and forgetting it saves states.
+        self.pending = as_set(() if self.failure else map(codec.thaw, search.pending.values()))
+        self.possible = codec.store(() if self.failure else search.possible)
+
+
+def linearizable(each_history: History) -> bool | str:
+    """the history is linearizable"""
+    # The parameter is not called `history`: that would select only the node of this name.
+    return True if each_history.failure is None else str(each_history.failure)
+
+
+def is_history(node: Any) -> bool:
+    """Return whether a frozen node or a snapshot is a `History`."""
+    return issubclass(node_class(node), History)
+
+
+class Possibility(NamedTuple):
+    """One way in which the calls so far may have taken effect."""
+
+    state: Form  # of the specification
+    results: frozenset[tuple[Form, Form]] = frozenset()  # (client, result) of pending calls
+    abandoned: tuple[Form, ...] = ()  # sorted calls without a client, which may yet take effect
+
+    def result_of(self, client: Form) -> Form | None:
+        """Return the result of the client's pending call, or None if that has had no effect yet."""
+        return dict(self.results).get(client)
+
+    def without_result(self, client: Form) -> Possibility:
+        return self._replace(results=frozenset(pair for pair in self.results if pair[0] != client))
+
+
+def in_order(forms: Iterable[Form]) -> tuple[Form, ...]:
+    return tuple(sorted(forms, key=repr))  # the parts of forms have mixed types
+
+
+class Codec:
+    """Converts between values and forms, as the running handler's network does.
+
+    `copy.deepcopy` would not do: it copies sentinels, and shares the variables of closures.
+    """
+
+    def __init__(self) -> None:
+        self.effects = handler_effects("History", ("__init__", "restart"))
+
+    def freeze(self, value: Any, noun: str = "a value") -> Form:
+        """Return the form of a value. Raises ModelError, naming it by `noun`."""
+        try:
+            frozen = self.effects.unguarded(freeze, value, self.effects.references)
+        except UnsupportedState as error:
+            raise ModelError(f"{noun}{error.path} is {error}: use plain data") from None
+        if not frozen.is_thawable:
+            raise ModelError(f"{noun} is or holds a generator or the like: use plain data")
+        return frozen.form
+
+    def thaw(self, form: Form) -> Any:
+        """Return a fresh copy. With these sets, a result that depends on their order is noticed."""
+        return self.effects.unguarded(thaw, form, self.effects.references, CHOICE_SETS)
+
+    def store(self, possibilities: Iterable[Possibility]) -> frozenset[Member]:
+        """Return the possibilities as objects. They share nothing, since sharing is state too."""
+        return as_set(
+            (
+                self.thaw(state),
+                as_set((self.thaw(client), self.thaw(result)) for client, result in results),
+                as_set(map(self.thaw, abandoned)),
+            )
+            for state, results, abandoned in possibilities
+        )
+
+    def load(self, stored: frozenset[Member]) -> list[Possibility]:
+        """Undo `store`."""
+        return [
+            Possibility(
+                self.freeze(state),
+                frozenset((self.freeze(c), self.freeze(r)) for c, r in values_in(results)),
+                in_order(map(self.freeze, values_in(abandoned))),
+            )
+            for state, results, abandoned in values_in(stored)
+        ]
+
+
+class Effect(NamedTuple):
+    """What a call does in one state of the specification."""
+
+    state: Form
+    result: Form
+
+
+class Linearizations:
+    """The monitor's state as forms, for the duration of one note."""
+
+    def __init__(self, codec: Codec, pending: list[Call], possible: list[Possibility]) -> None:
+        self.codec = codec
+        self.pending = {codec.freeze(call.client): codec.freeze(call) for call in pending}
+        self.possible = possible
+        self.effect = cache(self.apply)
+
+    def begin(self, call: Call) -> None:
+        """Add a call, and let the calls take effect in every order."""
+        client = self.codec.freeze(call.client)
+        if client in self.pending:
+            self.abandon(client)
+        self.pending[client] = self.codec.freeze(call)
+        # A fixed order of the specification's calls keeps this handler repeatable.
+        queue = sorted(self.possible, key=lambda possibility: repr(possibility.state))
+        seen = set(queue)
+        for possibility in queue:  # the queue grows during the loop
+            for successor in self.successors(possibility):
+                if successor not in seen:
+                    seen.add(successor)
+                    queue.append(successor)
+        self.possible = most_general(queue)
+
+    def abandon(self, client: Form) -> None:
+        """Give up a pending call. Nobody learns its result, so its client is forgotten."""
+        call = self.codec.thaw(self.pending.pop(client))
+        anonymous = self.codec.freeze(Call(None, call.method, *call.args, **dict(call.kwargs)))
+        self.possible = [
+            possibility._replace(abandoned=in_order((*possibility.abandoned, anonymous)))
+            if possibility.result_of(client) is None
+            else possibility.without_result(client)
+            for possibility in self.possible
+        ]
+
+    def end(self, returned: Return) -> Failure | None:
+        """Keep the possibilities that explain a return, or say why there is none."""
+        client = self.codec.freeze(returned.client)
+        call = self.pending.pop(client, None)
+        if call is None:
+            return Failure(returned, call=None)
+        results = in_order(filter(None, {each.result_of(client) for each in self.possible}))
+        # The same form also covers NaN, and objects whose class defines no `==`.
+        actual = self.codec.freeze(returned.value)
+        equal = {r for r in results if r == actual or self.codec.thaw(r) == returned.value}
+        if not equal:
+            # Without any result, the call raises in every possible state.
+            states = () if results else in_order(each.state for each in self.possible)
+            return Failure(
+                returned,
+                self.codec.thaw(call),
+                allowed=as_set(map(self.codec.thaw, results)),
+                errors=as_set({self.effect(state, call) for state in states}),
+            )
+        self.possible = most_general(
+            each.without_result(client) for each in self.possible if each.result_of(client) in equal
+        )
+        return None
+
+    def successors(self, possibility: Possibility) -> Iterator[Possibility]:
+        """Yield what follows if one more call takes effect."""
+        state, results, abandoned = possibility
+        for client in in_order(self.pending):
+            if possibility.result_of(client) is None:
+                effect = self.effect(state, self.pending[client])
+                if isinstance(effect, Effect):
+                    yield Possibility(effect.state, results | {(client, effect.result)}, abandoned)
+        for index, call in enumerate(abandoned):
+            effect = self.effect(state, call)
+            # Using up a call without a change gives nothing that `most_general` would keep.
+            if isinstance(effect, Effect) and effect.state != state:
+                yield Possibility(effect.state, results, abandoned[:index] + abandoned[index + 1 :])
+
+    def apply(self, state: Form, operation: Form) -> Effect | str:
+        """Run a call on a copy of a state. If it raises, return the name of the exception's class.
+
+        The orders that are tried include some that never happened, such as a `pop` before the
+        concurrent `push`. So an exception only rules the order out, which cannot hide a violation.
+        """
+        specification = self.codec.thaw(state)
+        call = self.codec.thaw(operation)
+        kind = type(specification).__name__
+        method = getattr(specification, call.method, None) if isinstance(call.method, str) else None
+        if not callable(method):
+            names = [name for name in dir(type(specification)) if not name.startswith("_")]
+            known = [name for name in names if callable(getattr(type(specification), name))]
+            raise ModelError(
+                f"{kind} has no method {stable_repr(call.method)}; write Call(client, method, ...)"
+                f" with one of: {', '.join(known) or '(none)'}"
+            )
+        try:
+            result = method(*call.args, **dict(call.kwargs))
+        except (ModelError, MemoryError, RecursionError):  # these say nothing about the order
+            raise
+        except Exception as error:
+            # A traceback that ends here means that the method's body was never entered.
+            is_entered = error.__traceback__ is not None and error.__traceback__.tb_next is not None
+            if isinstance(error, TypeError) and isinstance(method, MethodType) and not is_entered:
+                raise ModelError(f"{error}; correct the arguments of the Call") from None
+            return type(error).__name__
+        return Effect(
+            self.codec.freeze(specification, kind),
+            self.codec.freeze(result, f"{kind}.{call.method}()"),
+        )
+
+
+def most_general(possibilities: Iterable[Possibility]) -> list[Possibility]:
+    """Drop each possibility that another one equals, except for further abandoned calls.
+
+    Those need not take effect, so the other one explains every future that this one does.
+    """
+    groups: defaultdict[Possibility, set[tuple[Form, ...]]] = defaultdict(set)
+    for possibility in possibilities:
+        groups[possibility._replace(abandoned=())].add(possibility.abandoned)
+    return [
+        common._replace(abandoned=calls)
+        for common, group in groups.items()
+        for calls in group
+        if not any(Counter(calls) < Counter(other) for other in group)
+    ]

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from functools import wraps
+from inspect import get_annotations
 from operator import attrgetter
 from types import FrameType
 from typing import Any, TypeVar
@@ -46,7 +47,13 @@ def renamed_fields(
                 keywords[name] = keywords.pop(word)
             init(self, *args, **keywords)
 
+        def refuse_former_fields(subclass: type) -> None:
+            # Such a field would hide the alias, and nothing would read it.
+            for word in get_annotations(subclass).keys() & former.keys():
+                raise TypeError(f"{subclass.__name__}.{word} would be ignored; use {former[word]}")
+
         cls.__init__ = translate  # type: ignore[misc]
+        cls.__init_subclass__ = classmethod(refuse_former_fields)  # type: ignore[assignment]
         for old, new in former.items():
             setattr(cls, old, property(attrgetter(new)))
         return cls

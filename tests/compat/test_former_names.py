@@ -132,3 +132,10 @@ def test_a_move_still_reads_a_node_called_environment():
         return Change()
 
     assert check(Network({"environment": Relay(), "b": Relay()}, moves=[move], ground=0)).ok
+
+
+def test_subclass_cannot_hide_a_keyword_behind_a_field_of_its_former_name():
+    with pytest.raises(TypeError, match="would be ignored; use eventually_always"):
+
+        class Mine(Network):
+            at_last: tuple = ()

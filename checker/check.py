@@ -264,9 +264,10 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
 
 def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
     """Yield the properties whose trace the engine guarantees to be a shortest one."""
+    has_marks = any(p.leaves_marks and p.name in exploration.paths for p in model.properties)
     for prop in model.properties:
         # A liveness counterexample is known to be shortest only if the whole graph was seen.
-        is_settled = exploration.complete or prop.kind not in LIVENESS_KINDS
+        is_settled = (exploration.complete and not has_marks) or prop.kind not in LIVENESS_KINDS
         if is_settled and prop.name not in exploration.not_shortest:
             yield prop.name
 

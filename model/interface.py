@@ -268,6 +268,8 @@ class Property:
     # is never vacuous.
     premise: tuple[Predicate, ...] = ()
     vacuity_note: str | None = None  # reported if the property holds vacuously
+    # Its violations are marked in the states, which can make a cycle close later.
+    leaves_marks: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -184,6 +184,7 @@ class StepChecks:
                 PropertyKind.EVERY_STATE,
                 tuple(map(self.predicate, checks)),
                 vacuity_note=None if checks else NO_MATCH,
+                leaves_marks=True,
             )
             if name in selected or not selected:
                 for check in checks:

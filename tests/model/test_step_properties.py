@@ -19,7 +19,9 @@ from roamcheck import (
     simulate,
     validate,
 )
+from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.loading.loader import load
+from roamcheck.checker.traces.replay import Execution
 from roamcheck.model.step_properties import StepChecks
 from support.commands import roamcheck as command
 from support.logs import random_logs, save_logs
@@ -389,6 +391,41 @@ def test_traces_replay_whichever_properties_were_selected(model, selected, tmp_p
 
 def test_a_property_that_is_not_selected_adds_no_state(model):
     assert check(model, properties="settles").stats.states == 3
+
+
+def test_a_cycle_that_a_mark_may_have_lengthened_is_not_called_shortest(model):
+    alone = check(model, properties="settles")["settles"]
+    assert (alone.trace.length, alone.shortest) == (3, True)
+    assert not check(model)["settles"].shortest
+
+
+@pytest.mark.integration
+def test_a_resumed_search_keeps_its_marks(model, tmp_path):
+    options = {"checkpoint": tmp_path / "saved", "properties": "term_grows"}
+    assert not check(model, max_depth=3, **options).stats.complete
+    resumed = check(model, resume=True, **options)
+    assert (resumed["term_grows"].trace.length, resumed.stats.states) == (3, 4)
+
+
+def test_the_explorer_shows_the_violation(model):
+    result = check(model, properties="term_grows")
+    steps = tuple(step.index for step in result["term_grows"].trace.steps)
+    page = Explorer(result, "t").page(Execution(steps), "term_grows")
+    assert "s before" in page
+    assert "Marked" not in page
+
+
+def test_the_itf_export_has_no_marks(model, tmp_path):
+    check(model)["term_grows"].trace.save(path := tmp_path / "t.jsonl")
+    run = command("replay", path, "--model", model, "--to", "itf")
+    assert run.returncode == 0
+    assert '"before"' not in run.stdout
+
+
+@pytest.mark.integration
+def test_a_sweep_reports_the_violation(model, tmp_path):
+    options = ["--out", tmp_path / "out", "--master", "none", "--property", "term_grows"]
+    assert command("sweep", model, *options).returncode == 1
 
 
 @pytest.mark.integration

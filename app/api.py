@@ -11,7 +11,7 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Never, Unpack
+from typing import TYPE_CHECKING, Literal, Never, Unpack, overload
 
 from roamcheck.checker.check import check_system
 from roamcheck.checker.extras import install_hint
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.logs.validation import ValidationResult
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
+    from roamcheck.checker.traces.schedule import ScheduleResult
 
     from .simulation import SimulationResult
 
@@ -190,22 +191,51 @@ def validate(
     return validate_logs(loader.load_for_logs(Path(logs), target), Path(logs))
 
 
+@overload
 def replay(
     trace: str | os.PathLike[str],
     target: Target | None = None,
     *,
     protocol: ProtocolChoice | None = None,
+    steps_only: Literal[False] = False,
+) -> Trace: ...
+
+
+@overload
+def replay(
+    trace: str | os.PathLike[str],
+    target: Target | None = None,
+    *,
+    protocol: ProtocolChoice | None = None,
+    steps_only: Literal[True],
+) -> ScheduleResult: ...
+
+
+def replay(
+    trace: str | os.PathLike[str],
+    target: Target | None = None,
+    *,
+    protocol: ProtocolChoice | None = None,
+    steps_only: bool = False,
     **unknown: Never,
-) -> Trace:
+) -> Trace | ScheduleResult:
     """Execute a trace file again, and re-evaluate its property.
 
     The trace of a network needs its `target`, and that of a variant its `protocol`. Raises
     ReplayMismatch if a step or state differs, or the property is no longer violated.
+
+    With `steps_only`, run the same schedule against changed code, without comparing states. The
+    result's `status` says whether the violation remains.
     """
     reject_keywords("replay", [*unknown])
     if not isinstance(trace, str | os.PathLike):
         raise UsageError(f"replay() takes the path of a trace file, got {type(trace).__name__}")
-    return loader.replay_loaded(*loader.load_recording(os.fspath(trace), target, protocol))
+    loaded = loader.load_recording(os.fspath(trace), target, protocol, any_name=steps_only)
+    if steps_only:
+        from roamcheck.checker.traces.schedule import replay_schedule
+
+        return replay_schedule(*loaded)
+    return loader.replay_loaded(*loaded)
 
 
 def load_selected(target: Target, properties: PropertyName | Sequence[PropertyName]) -> System:

@@ -20,6 +20,7 @@ from roamcheck.checker.system import System
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.recording import Recording
+from roamcheck.checker.traces.schedule import replay_schedule
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -53,6 +54,11 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
     help="Output format. html is a self-contained page; svg is its sequence chart.",
 )
 @click.option("--open", "opens", is_flag=True, help="Write an HTML page beside TRACE and open it.")
+@click.option(
+    "--steps-only",
+    is_flag=True,
+    help="Run the same schedule against changed code, and say whether the violation remains.",
+)
 @model_option
 @click.option(
     "--protocol", metavar="FILE.py", help="The variant to replay a scenario's trace with."
@@ -64,6 +70,7 @@ def replay_command(
     interactive: bool,
     form: str,
     opens: bool,
+    steps_only: bool,
     model: str | None,
     protocol: str | None,
     json_to: str | None,
@@ -71,8 +78,17 @@ def replay_command(
     """Re-execute TRACE step by step, show what changed, and re-evaluate its property.
 
     Exit code: 0 the steps and the violation reproduce, 2 bad input, 4 it does not replay.
+
+    With --steps-only: 0 the violation is gone, 1 it remains or a handler raises, 2 bad input,
+    3 undecided, 4 a step is no longer possible.
     """
     lines = report.JsonLines(json_to)
+    if steps_only:
+        reject_options(
+            ["step", "interactive", "form", "opens"],
+            "cannot be combined with --steps-only; remove one of them",
+        )
+        sys.exit(run_schedule(path, model, protocol, lines))
     validate_options(step, interactive, form, is_json=lines.quiet)
     try:
         with report.redirect_model_output():
@@ -88,6 +104,8 @@ def replay_command(
         report.warn(f"error: {printable(path)}: does not replay: {error}")
         if change := loader.protocol_change(system, recording):
             report.warn(f"note: {change}")
+        if "--steps-only" not in str(error):
+            report.warn("note: --steps-only runs the same schedule against changed code")
         sys.exit(ExitCode.DISAGREES)
     for warning in trace.warnings:
         report.warn(f"note: {printable(path)}: {warning}")
@@ -101,6 +119,23 @@ def replay_command(
         print_trace(trace, step, form, Path(path))
     if opens:
         open_page(trace, Path(path))
+
+
+def run_schedule(
+    path: str, model: str | None, protocol: str | None, lines: report.JsonLines
+) -> ExitCode:
+    """Do what `--steps-only` asks for: print the answer, then the execution that shows it."""
+    with report.redirect_model_output():
+        result = replay_schedule(*loader.load_recording(path, model, protocol, any_name=True))
+        steps = export.step_records(result.trace) if lines.target else []
+        text = str(result.trace)
+    lines.add({**result.to_json(), "steps": steps})
+    lines.close()
+    if not lines.quiet:
+        report.paragraphs(result.lines())
+        if text:
+            report.prose(f"\n{text}")
+    return result.exit_code
 
 
 def validate_options(step: int | None, interactive: bool, form: str, is_json: bool) -> None:

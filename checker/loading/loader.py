@@ -254,12 +254,17 @@ def is_trace(target: str) -> bool:
 
 
 def load_recording(
-    path: str, target: Target | None = None, protocol: ProtocolChoice | None = None
+    path: str,
+    target: Target | None = None,
+    protocol: ProtocolChoice | None = None,
+    *,
+    any_name: bool = False,
 ) -> tuple[System, Recording]:
     """Parse a trace file and return it with the system in which it was recorded.
 
     Reading a trace never runs code, so the trace of a network needs its `target`, and that of a
-    variant its `protocol`.
+    variant its `protocol`. With `any_name`, the network may have another name than the recorded
+    one, as a repaired copy may.
 
     A trace of a TOML scenario contains the scenario. For a network, several variants of the system
     are tried, and the first that has the trace's initial state is chosen.
@@ -281,7 +286,7 @@ def load_recording(
             f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
             " file with --model FILE.py, or in Python as the target of replay()"
         )
-    system = system_for_network_trace(path, recording.inputs, target)
+    system = system_for_network_trace(path, recording.inputs, target, any_name)
     # The state layout depends on two things that a file may not state: whether nodes turned out
     # to open links, and, in release 0.1, the world.
     variants = [system]
@@ -386,11 +391,14 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
     return ScenarioSystem(config)
 
 
-def system_for_network_trace(path: str, inputs: Mapping[str, Any], target: Any) -> NetworkSystem:
+def system_for_network_trace(
+    path: str, inputs: Mapping[str, Any], target: Any, any_name: bool
+) -> NetworkSystem:
     """Load `target` with the parameters, world and loss budget of the trace at `path`.
 
     `inputs` comes from the trace's header; its "set" holds the parameters as text. A system that is
-    already loaded keeps its own settings. Raises UsageError if the trace is of another network.
+    already loaded keeps its own settings. Raises UsageError if the trace is of another network,
+    unless `any_name` is set.
     """
     if isinstance(target, NetworkSystem):
         return replace(target, selected=(), branch_limits={})
@@ -399,7 +407,7 @@ def system_for_network_trace(path: str, inputs: Mapping[str, Any], target: Any) 
         name = match[2] or UNNAMED
     params = {} if isinstance(target, Network) else as_params(inputs["set"])
     system = load_network(target, params, name)
-    if name != system.name and UNNAMED not in (name, system.name):
+    if not any_name and name != system.name and UNNAMED not in (name, system.name):
         raise UsageError(f"{path} is a trace of the network {name}, not of {system.name}")
     losses = ALL if inputs.get("losses") == "ALL" else inputs.get("losses")
     if (keyed := networks.read_keyed_losses(path, inputs)) is not None:

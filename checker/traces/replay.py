@@ -191,7 +191,8 @@ def replay_as_labelled(system: System, recording: Recording, model: Model) -> Tr
     if not starts_in(recording, model):
         raise ReplayMismatch(
             "no step replays: the initial state differs from the recorded one; the model or the"
-            " header has changed"
+            " header has changed; --steps-only (steps_only=True) runs the same schedule against"
+            " changed code"
         )
     # `replay_steps` adds a warning here if a later bug fix has changed a recorded step.
     corrections: list[str] = []

@@ -27,6 +27,7 @@ nav:
       - Recipes: docs/guides/recipes.md
       - Checking a library: docs/guides/libraries.md
       - Testing with pytest: docs/guides/tests.md
+      - Continuous integration: docs/guides/ci.md
       - Traces: docs/guides/traces.md
       - Simulation: docs/guides/simulate.md
       - Running nodes: docs/guides/run.md

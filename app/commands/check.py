@@ -19,6 +19,7 @@ from roamcheck.app.options import (
     json_option,
     load_target,
     parse_assignments,
+    refuse,
     reject_options,
     set_option,
     spark_options,
@@ -31,6 +32,8 @@ from roamcheck.checker.engines.dispatch import checkpoint_file
 from roamcheck.checker.loading import loader
 from roamcheck.checker.options import ENGINES, EngineOptions
 from roamcheck.checker.result import Result
+from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.verdicts.exit_code import worst
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.interface import StepKind
 from roamcheck.model.worlds import WORLDS
@@ -58,7 +61,7 @@ SINGLE_MODEL_OPTIONS = (
 HELP_SECTIONS = {  # what every model needs comes first
     "Model": "--set --property --world --losses --strict",
     "Search limits": "--first --max-states --max-depth --max-memory --checkpoint --resume",
-    "Output": "--tell --open --traces --json --counts --help",
+    "Output": "--tell --open --pages --traces --json --counts --help",
     "Engine": "--engine --workers --no-reduction --fingerprint-bits --audit --debug",
     "Spark (--engine spark)": "--master --conf --partitions",
     "Bundled publish/subscribe protocols only (TOML scenarios)": (
@@ -164,6 +167,7 @@ class CheckCommand(click.Command):
 @click.option(
     "--open", "opens", is_flag=True, help="Open the printed counterexample in the browser."
 )
+@click.option("--pages", is_flag=True, help="Write an HTML page beside each saved trace.")
 @click.option(
     "--counts",
     is_flag=True,
@@ -187,6 +191,7 @@ def check(
     traces: str | None,
     tell: str,
     opens: bool,
+    pages: bool,
     given: tuple[str, ...],
     without: tuple[str, ...],
     **options: Unpack[CheckOptions],
@@ -205,9 +210,12 @@ def check(
     if options["enumerating"]:
         check_all(options, json_to, traces)  # exits
     reporter = Reporter(json_to, traces, tell)
+    reporter.hides_output = not options["debug"]
     code = reporter.for_each(
         targets, given, partial(check_target, reporter, options, engine_options)
     )
+    if pages:
+        code = worst([code, write_pages(reporter)])
     if opens:
         open_printed_trace(reporter)
     sys.exit(code)
@@ -227,7 +235,7 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         reject_options(
             SINGLE_MODEL_OPTIONS, "needs a single MODEL and cannot be combined with --enumerate"
         )
-        warn_unused(("tell", "opens"), "with --enumerate")
+        warn_unused(("tell", "opens", "pages"), "with --enumerate")
         # This protocol only maintains the tree of brokers, so the bounds on clients are unused.
         if options["protocol"] == OVERLAY:
             warn_unused(CLIENT_SIZES, f"with --protocol {OVERLAY}, which has only brokers")
@@ -244,7 +252,9 @@ def validate_options(targets: Sequence[str], options: CheckOptions) -> None:
         )
     if options["mutant"] is not None:
         reject_options(["cost"], "cannot be combined with --mutant; remove one of them")
-        warn_unused(["traces"], "with --mutant")  # a run with an injected bug saves no traces
+        warn_unused(
+            ["traces", "pages"], "with --mutant"
+        )  # a run with an injected bug saves no traces
     if options["checkpoint"] is not None and len(targets) > 1:
         raise click.UsageError("--checkpoint needs a single MODEL; check them one at a time")
     if options["engine"] == "spark":
@@ -302,7 +312,7 @@ def check_target(
     announce = partial(reporter.announce, name_world=has_both)
     for world in WORLDS if has_both else (options["world"],):
         system = load_target(target, {**options, "world": world}, params)
-        with report.redirect_model_output(), report.progress(system.name) as progress:
+        with reporter.model_output(), report.progress(system.name) as progress:
             results.append(
                 check_system(
                     system,
@@ -371,6 +381,22 @@ def print_counts(result: Result) -> None:
     report.paragraphs(
         [f"moves never taken: {'; '.join(unexercised['moves_never_taken']) or 'none'}"]
     )
+
+
+def write_pages(reporter: Reporter) -> ExitCode:
+    """Write the page of each saved trace. Return the exit code for a failure to do so, or 0."""
+    from roamcheck.app.pages.export import write_page
+
+    if reporter.folder is None:
+        warn_unused(["pages"], "while no traces are saved; add --traces DIR")
+    for _, path, trace in reporter.saved:
+        try:
+            with reporter.model_output():
+                page = write_page(trace, path)
+        except FileError as error:
+            return refuse(error)
+        report.warn(f"note: wrote {page}")
+    return ExitCode.HOLDS
 
 
 def open_printed_trace(reporter: Reporter) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from roamcheck.app import report
+from roamcheck.app.handler_output import HandlerOutput
 from roamcheck.app.options import (
     common_options,
     model_option,
@@ -125,7 +126,8 @@ def run_schedule(
     path: str, model: str | None, protocol: str | None, lines: report.JsonLines
 ) -> ExitCode:
     """Do what `--steps-only` asks for: print the answer, then the execution that shows it."""
-    with report.redirect_model_output():
+    # Handlers run for every outcome here, so their output would say little about the result.
+    with report.redirect_model_output(), HandlerOutput().diverted():
         result = replay_schedule(*loader.load_recording(path, model, protocol, any_name=True))
         steps = export.step_records(result.trace) if lines.target else []
         text = str(result.trace)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcheck.app import report
+from roamcheck.app.handler_output import HandlerOutput, output_of
 from roamcheck.app.options import refuse, refuse_target, warn_unused
 from roamcheck.app.output import print_message
 from roamcheck.checker.loading.loader import takes_params
@@ -44,6 +45,9 @@ class Reporter:
         """
         self.lines = report.JsonLines(json_to)
         self.tell = tell
+        self.hides_output = True  # what handlers print and log during a search
+        self.output = HandlerOutput()
+        self.has_shown_trace = False
         self.folder: TraceFolder | None = None  # None: traces are not saved
         self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
         self.has_printed = False  # whether the next heading needs a blank line before it
@@ -62,6 +66,15 @@ class Reporter:
             if traces is not None:
                 raise
             report.warn(f"warning: {error}; no traces are written")
+
+    @contextmanager
+    def model_output(self) -> Iterator[None]:
+        """Hide what the model prints and logs, or else keep it off standard output."""
+        with (
+            report.redirect_model_output(),
+            self.output.diverted() if self.hides_output else nullcontext(),
+        ):
+            yield
 
     def for_each(
         self,
@@ -86,6 +99,8 @@ class Reporter:
             if ExitCode.INTERRUPTED in self.codes:
                 report.warn("interrupted; the results are partial")
                 break
+        if self.output.has_output and not self.has_shown_trace:
+            report.warn("note: the handlers' output is hidden; check --debug shows it")
         self.lines.close()
         return worst(self.codes)
 
@@ -212,6 +227,10 @@ class Reporter:
         count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
         for name in sorted(traces, key=partial(trace_priority, result))[:count]:
             report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
+            self.has_shown_trace = True
+            if self.output.has_output and (output := output_of(traces[name])):
+                report.say("", flush=True)
+                report.warn(output)
             for saved in self.saved:
                 if options and saved.trace is traces[name]:
                     command = ["roamcheck", "replay", str(saved.path), *options]

@@ -207,7 +207,7 @@ def search_target(
         database=None if options["database"] is None else Path(options["database"]),
         compare=options["compare"],
     )
-    with report.redirect_model_output(), report.status() as show:
+    with reporter.model_output(), report.status() as show:
         result = search_system(
             system,
             sampling,

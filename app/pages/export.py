@@ -40,9 +40,15 @@ def render(trace: Trace, form: str, path: Path) -> str:
     return page.render_trace(view, path.name, read_text(str(path)), commands)
 
 
-def open_page(trace: Trace, path: Path) -> Path:
-    """Write the page beside the trace file, open it in the browser, and return its path."""
+def write_page(trace: Trace, path: Path) -> Path:
+    """Write the page beside the trace file, and return its path. Raises FileError."""
     page_path = path.with_suffix(".html")
     write_text(page_path, render(trace, "html", path))
+    return page_path
+
+
+def open_page(trace: Trace, path: Path) -> Path:
+    """Write the page beside the trace file, open it in the browser, and return its path."""
+    page_path = write_page(trace, path)
     webbrowser.open(page_path.resolve().as_uri())
     return page_path

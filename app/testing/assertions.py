@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import cached_property, partial
 from hashlib import sha256
@@ -18,6 +19,7 @@ from warnings import warn_explicit
 import pytest
 
 from roamcheck.app import api
+from roamcheck.app.handler_output import HandlerOutput, output_of
 from roamcheck.checker.loading.loader import Target
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.checker.result import PropertyName, Result, property_name
@@ -29,11 +31,11 @@ from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.replay import enabled_steps
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated
+from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated, is_outcome_decided
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
-from .engines import EngineChoice, cached_result
+from .engines import EngineChoice, cached_result, state_limit
 from .names import SAMPLED, TRACE
 
 T = TypeVar("T")
@@ -52,6 +54,7 @@ class ModelAssertions:
         self._item = item
         self._load = load
         self._engine = engine
+        self._output = HandlerOutput()
         self.is_used = False  # a test that never uses its model fails
 
     @cached_property
@@ -63,7 +66,7 @@ class ModelAssertions:
     def result(self) -> Result:
         """The result, computed on first use. Bad input fails the test."""
         item = self._item
-        result = call_or_fail(item, cached_result, item.config, self.system, self._engine)
+        result = call_or_fail(item, self._check, self._engine)
         line = current_line(item) or (item.location[1] or 0) + 1
         for warning in result.warnings:
             text = escape_controls(f"{self.system.name}: {warning}")
@@ -92,6 +95,9 @@ class ModelAssertions:
         for name in names:
             call_or_fail(self._item, self._replay_saved, name)
         chosen = call_or_fail(self._item, self.result.names_to_assert, *names)
+        # With `first`, the violation is why the others are undecided.
+        if self._engine.first and any(self.counterexample(name) for name in chosen):
+            chosen = [name for name in chosen if not self.result[name].undecided]
         return call_or_fail(self._item, self._assert, chosen, self._why_not_holds)
 
     def violated(self, *names: PropertyName, within: int | None = None) -> Self:
@@ -109,22 +115,58 @@ class ModelAssertions:
             self.holds()  # reports the exception
         stats = call_or_fail(self._item, self._unreduced).stats
         if (actual := {name: getattr(stats, name, None) for name in expected}) != expected:
-            fail(self._item, f"expected {expected}, got {actual}")
+            fail(
+                self._item, "\n".join([f"expected {expected}, got {actual}", *self._why_stopped()])
+            )
         return self
 
     def runs(self, steps: Sequence[str]) -> Self:
         """Assert that these steps, such as "deliver(b1, s)", can happen in this order."""
-        if why := call_or_fail(
-            self._item, self.system.with_model, partial(why_not_executable, steps)
-        ):
+        system = self.system
+        with self._muted():
+            why = call_or_fail(self._item, system.with_model, partial(why_not_executable, steps))
+        if why:
             fail(self._item, why)
         return self
+
+    def _muted(self) -> AbstractContextManager[None]:
+        """Return a context that hides what handlers print and log, unless pytest has `-s`."""
+        is_captured = self._item.config.getoption("capture", "no") != "no"
+        return self._output.diverted() if is_captured else nullcontext()
+
+    def _check(self, engine: EngineChoice) -> Result:
+        system = self.system  # what the model prints while it is loaded is not hidden
+        with self._muted():
+            return cached_result(self._item.config, system, engine)
+
+    def _why_stopped(self) -> list[str]:
+        """Return a line that names the keyword which ended the search early, if one did."""
+        stats = self.result.stats
+        if stats.complete or stats.sampling is not None:
+            return []
+        model = self.result.model
+        traces = self.result.traces
+        if self._engine.first and model is not None and is_outcome_decided(model, traces):
+            return [f"first=True stopped the search at the trace of {', '.join(traces)}"]
+        limit = state_limit(self._item.config, self.system, self._engine)
+        if limit is None or stats.states < limit:
+            return []
+        return [
+            f"the search stopped at max_states={limit:,}; to raise it, pass max_states=N",
+            "to the fixture or marker, or run pytest with --roamcheck-max-states N",
+        ]
+
+    def _handler_output(self, trace: Trace | None) -> list[str]:
+        """Return what the handlers print and log in a trace, if any output has been hidden."""
+        if trace is None or not self._output.has_output:
+            return []
+        return [text] if (text := output_of(trace)) else []
 
     def _unreduced(self) -> Result:
         """Return the result without reductions, which alter counts and trace lengths."""
         if not self.result.stats.reductions:
             return self.result
-        return cached_result(self._item.config, self.system, replace(self._engine, reduce=False))
+        return self._check(replace(self._engine, reduce=False))
 
     def _why_not_holds(self, name: str) -> str | None:
         """Return why `holds` fails, or None. Under sampling, an unrefuted property passes."""
@@ -149,12 +191,18 @@ class ModelAssertions:
     def _assert(self, names: Iterable[str], why_not: Callable[[str], str | None]) -> Self:
         """Save the counterexamples, and fail with every problem that `why_not` reports."""
         problems = []
+        is_undecided = False
         for name in names:
-            problem = why_not(name)
             prop = self.result[name]
-            path = self._save(name, prop.trace) if prop.failed and prop.trace else None
+            with self._muted():  # describing a trace may call the model's code
+                problem = why_not(name)
+                path = self._save(name, prop.trace) if prop.failed and prop.trace else None
             if problem is not None:
-                problems.append(problem if path is None else f"{problem}\ntrace: {path}")
+                saved = [] if path is None else [f"trace: {path}"]
+                problems.append("\n".join([problem, *self._handler_output(prop.trace), *saved]))
+                is_undecided |= prop.undecided
+        if is_undecided and (reason := self._why_stopped()):
+            problems.append("\n".join(reason))
         if problems:
             fail(self._item, "\n\n".join(problems))
         return self
@@ -184,10 +232,18 @@ class ModelAssertions:
             if path not in written:
                 written[path] = text
                 write_text(path, text)
-                self._item.user_properties.append((TRACE, str(path)))
+                self._publish(trace, path)
             if written[path] == text:
                 return path
         return None  # traces are not being saved
+
+    def _publish(self, trace: Trace, path: Path) -> None:
+        """List a trace file in pytest's summary, and write its page if that is asked for."""
+        self._item.user_properties.append((TRACE, str(path)))
+        if self._item.config.option.roamcheck_pages:
+            from roamcheck.app.pages.export import write_page  # slow to import
+
+            self._item.user_properties.append((TRACE, str(write_page(trace, path))))
 
     def _replay_saved(self, key: PropertyName) -> None:
         """Fail at once if the counterexample of an earlier test run still replays."""
@@ -196,18 +252,18 @@ class ModelAssertions:
         if path is None or not path.is_file():
             return
         try:
-            trace = api.replay(path, self.system)
+            with self._muted():
+                trace = api.replay(path, self.system)
         except NewerVersionError:
             raise  # checking would overwrite the file
         except (ReplayMismatch, UsageError):
             return  # the file no longer fits the model, so the search decides
         # A witness shows that a goal is reached, which is no violation.
         if trace.property == name and not trace.is_witness:
-            self._item.user_properties.append((TRACE, str(path)))
-            fail(
-                self._item,
-                f"{name} is still violated by the saved counterexample\n{trace}\ntrace: {path}",
-            )
+            with self._muted():
+                self._publish(trace, path)
+                problem = f"{name} is still violated by the saved counterexample\n{trace}"
+            fail(self._item, "\n".join([problem, *self._handler_output(trace), f"trace: {path}"]))
 
 
 class LogAssertions:

@@ -43,6 +43,7 @@ class EngineChoice:
     reduce: bool = True
     strict: bool | None = None
     audit: int | None = None
+    first: bool = False
 
 
 def cached_result(config: pytest.Config, system: System, choice: EngineChoice) -> Result:
@@ -80,21 +81,18 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
     if choice.debug and engine != "tabled":
         warn(f"roamcheck: debug has no effect with engine={engine!r}", stacklevel=2)
     if engine == "search":
-        for name in ("max_states", "strict", "audit"):
+        for name in ("max_states", "strict", "audit", "first"):
             if getattr(choice, name):
                 warn(f"roamcheck: {name} has no effect with engine='search'", stacklevel=2)
         examples = defaults.roamcheck_examples or SamplingOptions().examples
         return api.search(system, examples=examples, seed=defaults.roamcheck_seed or 0)
-    max_states = defaults.roamcheck_max_states if choice.max_states is None else choice.max_states
-    # Only a model whose state space may be infinite has a default limit.
-    if max_states is None and system.default_max_states is not None:
-        max_states = MAX_STATES_IF_UNBOUNDED
     debug = engine == "tabled" and (
         defaults.roamcheck_debug if choice.debug is None else choice.debug
     )
     strict = defaults.roamcheck_strict if choice.strict is None else choice.strict
     options = EngineOptions(
-        max_states=max_states,
+        max_states=state_limit(config, system, choice),
+        first=choice.first,
         reduce=choice.reduce,
         debug=debug,
         strict=strict,
@@ -102,6 +100,15 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         warn_only=True,
     )
     return check_system(system, engine, options)
+
+
+def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:
+    """Return the number of states at which an exhaustive search stops, if there is one."""
+    limit = config.option.roamcheck_max_states if choice.max_states is None else choice.max_states
+    # Only a model whose state space may be infinite has a default limit.
+    if limit is None and system.default_max_states is not None:
+        return MAX_STATES_IF_UNBOUNDED
+    return limit
 
 
 def warn_unused_flags(config: pytest.Config, engine: str) -> None:

@@ -21,7 +21,7 @@ from roamcheck.nodes.errors import UsageError
 from .assertions import LogAssertions, ModelAssertions, fail
 from .engines import EngineChoice
 
-ENGINE_KEYWORDS = ("engine", "max_states", "debug", "strict", "audit")
+ENGINE_KEYWORDS = ("engine", "max_states", "first", "debug", "strict", "audit")
 KEYWORDS = ("scenario", *LOAD_OPTIONS, "properties", *ENGINE_KEYWORDS)
 EXPECTATIONS = ("holds", "violated", "within")
 
@@ -38,7 +38,7 @@ class Checker:
         """Return the assertions for a network or scenario.
 
         The keywords are those of `roamcheck.load`, and `properties`, `engine` ("tabled",
-        "reference", "spark" or "search"), `max_states`, `strict`, `audit` and `debug`.
+        "reference", "spark" or "search"), `max_states`, `first`, `strict`, `audit` and `debug`.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options

@@ -79,6 +79,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="DIR",
         help="Save the tests' counterexamples in DIR.",
     )
+    group.addoption(
+        "--roamcheck-pages",
+        action="store_true",
+        help="Write an HTML page beside each saved trace (default DIR: roamcheck-traces).",
+    )
     parser.addini(
         "roamcheck_collect",
         "collect every *.toml in roamcheck's scenario format, as --roamcheck does",
@@ -97,11 +102,13 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the marker, and make the trace folder absolute before xdist workers start."""
     text = (
         "check a model and assert its verdicts; keywords: scenario, protocol, readings, reading,"
-        " world, assumptions, losses, repeats, properties, strict, audit,"
+        " world, assumptions, losses, repeats, properties, strict, audit, first,"
     )
     config.addinivalue_line(
         "markers", f"roamcheck(...): {text} holds, violated, within, engine, max_states, debug"
     )
+    if config.option.roamcheck_pages and config.option.roamcheck_traces is None:
+        config.option.roamcheck_traces = "roamcheck-traces"
     if config.option.roamcheck_traces is not None:
         config.option.roamcheck_traces = str(
             config.invocation_params.dir / config.option.roamcheck_traces

@@ -60,6 +60,7 @@ class LiveObjects(ObjectLayer):
         self.classes = classes
         self.wire = Wire(classes.references)
         self.choose = choose
+        self.before_rebuild: Callable[[], object] | None = None
         self.on_rebuild: Callable[[LiveState], object] | None = None
         self.lent: list[LiveState] = []  # to the property that is being evaluated
 
@@ -128,6 +129,8 @@ class LiveState(Snapshot):
         return self.live.node
 
     def rebuild(self) -> None:
+        if self.objects.before_rebuild is not None:
+            self.objects.before_rebuild()
         wire = self.objects.wire
         wire.is_muted = True
         try:

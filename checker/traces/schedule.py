@@ -469,7 +469,7 @@ class ScheduleSearch:
             details.append(f"There is still a cycle, but {self.unfairness}.")
         elif self.loop is not None:
             details.append("The cycle cannot repeat forever, or no longer violates the property.")
-        text = f"{name} is not violated by any outcome of the recorded {steps}"
+        text = f"{name} is not violated by any outcome of these {steps}"
         return self.result(Status.GONE, text, trace, *details)
 
     def impossible(self, last: Point, trace: Trace) -> ScheduleResult:

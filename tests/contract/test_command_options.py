@@ -40,7 +40,7 @@ VALUES = examples(f"""
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
-    --steps-only --variant alg6 --example cafe
+    --steps-only --pages --variant alg6 --example cafe
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -115,7 +115,7 @@ FORMS = [
         required="enumerate",
         refused=f"engine checkpoint resume max-memory debug counts cost first set periods"
         f" strict audit {SPARK}",
-        warned="tell open",
+        warned="tell open pages",
         reaches={
             **ENUMERATOR,
             f"{CHECKER}.pubsub.config.make_config": CONFIG,

@@ -166,7 +166,7 @@ def test_pytest_fixture_refuses_unsupported_keyword_arguments(roamcheck, kind):
             roamcheck(MODELS[kind], **{name: VALUES[name]})
 
 
-@pytest.mark.parametrize("name", ["max_states", "debug", "strict", "audit"])
+@pytest.mark.parametrize("name", ["max_states", "debug", "strict", "audit", "first"])
 def test_pytest_fixture_warns_about_keywords_that_random_search_ignores(item, kind, name):
     claim = fixture.Checker(item)(MODELS[kind], engine="search", **{name: VALUES[name]})
     with pytest.warns(UserWarning, match=f"{name} has no effect"):
@@ -182,6 +182,7 @@ FLAGS = {  # an example, the engine that applies it and where it arrives, and an
     "--roamcheck-strict": (True, "tabled", REACHES["strict"], "search"),
     "--roamcheck-debug": (True, "tabled", ENGINE, "search"),
 }
+TESTED_ELSEWHERE = ("--roamcheck", "--roamcheck-pages")  # in tests/app/testing/
 
 
 def plugin_flags():
@@ -189,7 +190,7 @@ def plugin_flags():
     return [call.args[0] for call in parser.getgroup().addoption.call_args_list]
 
 
-@pytest.mark.parametrize("flag", [flag for flag in plugin_flags() if flag != "--roamcheck"])
+@pytest.mark.parametrize("flag", [flag for flag in plugin_flags() if flag not in TESTED_ELSEWHERE])
 def test_pytest_flag_is_applied_or_warned_about(item, monkeypatch, kind, flag):
     value, engine, until, other = FLAGS[flag]
 

@@ -1,0 +1,122 @@
+"""Hide what handlers print and log during a search, and show it for a counterexample."""
+
+from __future__ import annotations
+
+import logging
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
+from types import FrameType
+from typing import Any, TextIO, cast
+
+from roamcheck.checker.text import escape_controls
+from roamcheck.checker.traces.trace import Trace
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+
+MAX_LINES = 40  # shown for one trace
+LOG_FORMAT = logging.Formatter("%(levelname)s %(name)s: %(message)s")
+
+
+def is_called_by_model(frame: FrameType | None) -> bool:
+    """Return whether the model's code is the nearest caller, apart from the standard library."""
+    while frame is not None:
+        if frame.f_globals.get("__name__") in ("bdb", "pdb"):  # a breakpoint needs its prompt
+            return False
+        origin = origin_of(frame.f_globals)
+        if origin.is_checked:
+            return True
+        # One of these streams may be wrapped in another.
+        if origin is Origin.CHECKER and frame.f_globals is not globals():
+            return False
+        frame = frame.f_back
+    return False
+
+
+class DivertedStream:
+    """Passes the model's text to `receive`, and all other text, such as progress, to `stream`."""
+
+    def __init__(self, stream: TextIO, receive: Callable[[str], None]) -> None:
+        self.stream = stream
+        self.receive = receive
+
+    def write(self, text: str) -> int:
+        if not is_called_by_model(sys._getframe(1)):
+            return self.stream.write(text)
+        self.receive(text)
+        return len(text)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.stream, name)
+
+
+class HandlerOutput:
+    """Takes the model's prints and log records while `diverted` is active."""
+
+    def __init__(self, keeps_text: bool = False) -> None:
+        self.keeps_text = keeps_text
+        self.has_output = False
+        self.texts: list[str] = []
+        self.last_record: logging.LogRecord | None = None  # each logging handler sees it
+
+    @contextmanager
+    def diverted(self) -> Iterator[None]:
+        with ExitStack() as stack:
+            stack.enter_context(redirect_stdout(self.wrap(sys.stdout)))
+            stack.enter_context(redirect_stderr(self.wrap(sys.stderr)))
+            # A filter, because changing a level would change what `isEnabledFor` tells a handler.
+            for handler in logging_handlers():
+                handler.addFilter(self.filter)
+                stack.callback(handler.removeFilter, self.filter)
+            yield
+
+    def wrap(self, stream: TextIO) -> TextIO:
+        return cast(TextIO, DivertedStream(stream, self.receive))
+
+    def receive(self, text: str) -> None:
+        self.has_output = True
+        if self.keeps_text:
+            self.texts.append(text)
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        """Take a record of the model, and return whether a logging handler may still emit it."""
+        if not is_called_by_model(sys._getframe(1)):
+            return True
+        self.has_output = True
+        if self.keeps_text and record is not self.last_record:
+            self.last_record = record
+            try:
+                self.receive(LOG_FORMAT.format(record) + "\n")
+            except Exception:  # a bad format string raises nothing in a real process either
+                self.receive(f"{record.levelname} {record.name}: {record.msg}\n")
+        return False
+
+    def take(self) -> str:
+        """Return the text since the last call."""
+        text = "".join(self.texts)
+        self.texts.clear()
+        return text
+
+
+def logging_handlers() -> set[logging.Handler]:
+    loggers = [logging.root, *logging.root.manager.loggerDict.values()]
+    handlers = {handler for logger in loggers for handler in getattr(logger, "handlers", ())}
+    return handlers if logging.lastResort is None else {*handlers, logging.lastResort}
+
+
+def output_of(trace: Trace) -> str:
+    """Return what the handlers print and log in this execution, by step; "" if nothing."""
+    from roamcheck.checker.audit.rerun import output_by_step
+
+    output = HandlerOutput(keeps_text=True)
+    with output.diverted():
+        texts = output_by_step(trace, output.take)
+    lines = [
+        escape_controls(f"{number:>4}  {line}")
+        for number, text in enumerate(texts)
+        for line in text.splitlines()
+    ]
+    if len(lines) > MAX_LINES:  # the last ones are nearest to the violation
+        lines = [f"      ({len(lines) - MAX_LINES:,} earlier lines)", *lines[-MAX_LINES:]]
+    if len(texts) <= trace.length:
+        lines.append(f"      (not available from step {len(texts)} on)")
+    return "\n".join(["output of the handlers, by step:", *lines]) if lines else ""

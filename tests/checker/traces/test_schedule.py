@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Inject, Network, Node, ReplayMismatch, UsageError, check, replay
+from roamcheck import Inject, Network, Node, ReplayMismatch, UsageError, check, replay, variant
 from roamcheck.checker.traces import schedule
+from roamcheck.spec.algorithms import alg6_bmig
 from support.commands import roamcheck
 
 ROOT = Path(__file__).parents[3]
@@ -291,3 +292,16 @@ def test_command_reports_by_text_json_and_exit_code(tmp_path):
 
 def test_schedule_of_a_scenario_replays():
     assert replay(ROOT / "traces" / "figure-3.jsonl", steps_only=True).status == "replays"
+
+
+def is_closer(i, s, h, h_j, rules):
+    return h_j <= i.stamp(s).h
+
+
+@pytest.mark.integration
+def test_scenario_trace_is_tried_against_a_variant(tmp_path):
+    path = tmp_path / "loop.jsonl"
+    check("broker-migration-far")["no-routing-loop"].trace.save(path)
+    assert replay(path, steps_only=True).status == "remains"
+    repaired = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer})
+    assert replay(path, protocol=repaired, steps_only=True).status in ("gone", "impossible")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from roamcheck.model.compiler.faults.base import at_most
-from roamcheck.model.compiler.faults.registry import fault_model
+from roamcheck.model.compiler.faults.registry import assumed_faults
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.handlers import has_method
@@ -14,8 +14,7 @@ from roamcheck.nodes.handlers import has_method
 def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
     """Yield a phrase for each assumption of a valid network."""
     yield from link_assumptions(net)
-    # The fault model also lists the faults that are absent, as "no crashes or partitions".
-    yield from (text for text in fault_model(net, branch_limits) if not text.startswith("no "))
+    yield from assumed_faults(net, branch_limits)
     if net.world == "ideal":
         yield "both ends detect a disconnect at once (world ideal)"
     elif net.disconnects:
@@ -33,7 +32,7 @@ def link_assumptions(net: Network) -> Iterator[str]:
     yield f"{reliable}FIFO links" if net.order == "fifo" else f"{reliable}links that may reorder"
     if synchronous := sorted({"–".join(sorted(link)) for link in net.synchronous}):
         yield f"synchronous delivery on {', '.join(synchronous)}"
-    # The fault model states the budgets that are given by link.
+    # `assumed_faults` states the budgets that are given by link.
     if net.losses and not isinstance(net.losses, Mapping):
         yield at_most(net.losses, "lost message", "lost messages")
     if net.losses and net.return_lost:

@@ -142,6 +142,13 @@ def test_only_the_assumptions_that_apply_are_stated(keywords, assumed):
     assert check(network, max_states=1).heading()[1:] == [f"assumes: {assumed}"]
 
 
+def test_budget_that_begins_with_an_exemption_is_stated():
+    network = Network({name: Idle() for name in "abc"}, disconnects={("a", "b"): 0, "b": 1})
+    assumes = check(network, max_states=1).heading()[1]
+    assert "no disconnects on the link between a and b" in assumes
+    assert "at most 1 disconnect on the links of b" in assumes
+
+
 def test_early_timeouts_are_mentioned_if_a_node_has_timers():
     nodes = {"a": Waiter(), "b": Waiter()}
     assert "peer timers never fire early" in repr(check(Network(nodes)))

@@ -46,10 +46,16 @@ def link_faults(net: Network, name: str) -> list[str]:
     return phrases
 
 
-def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
-    """Return the phrases that state which faults a valid network assumes, and which it does not."""
+def assumed_faults(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
+    """Return the phrases that state which faults a valid network assumes."""
     phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
     phrases += [fault.assumption(net, branch_limits) for fault in FAULTS if fault.is_used(net)]
+    return [*filter(None, phrases)]
+
+
+def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
+    """Return `assumed_faults`, followed by a phrase for the faults that are absent."""
+    phrases = assumed_faults(net, branch_limits)
     budgets = {
         "crashes": Crashes.is_used(net),
         "partitions": net.partitions,
@@ -59,4 +65,4 @@ def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
         # Join as "a, b or c". A listed move can cause a fault even without a budget.
         names = " or ".join(filter(None, (", ".join(absent[:-1]), absent[-1])))
         phrases.append(f"no {names}{' except through moves' if net.all_moves() else ''}")
-    return [*filter(None, phrases)]
+    return phrases

@@ -143,7 +143,7 @@ class BudgetCost:
         # A Disabled states the condition that is required. `budget.moves` lists the moves that
         # have yet to happen.
         if isinstance(self.resource, str):
-            remaining = charged(getattr(budget, self.resource), self.accounts)
+            remaining: Any = charged(getattr(budget, self.resource), self.accounts)
             if remaining is None:
                 return Disabled(f"the `{self.resource}` budget is not used up")
             return replace(budget, **{self.resource: remaining})

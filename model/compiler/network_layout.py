@@ -222,14 +222,17 @@ class NetworkLayout(NodeLayout):
         for budget in self.losses, self.duplicates, self.disconnects:
             for key in budget.limits if budget.is_keyed else ():
                 places = [(u, v) for u in peers for v in peers if budget.covers(key, (u, v))]
-                obstacles = [self.fault_obstacle(budget.name, u, v, peers) for u, v in places]
-                if all(obstacles):
-                    is_node = len(key) == 1
-                    reason = f"{key[0]} has no link that can fail" if is_node else obstacles[0]
-                    raise ModelError(f"{budget.name}[{key[0] if is_node else key!r}]: {reason}")
+                # Linked pairs come first, because judging the others means scanning code.
+                places.sort(key=lambda place: place[1] not in peers[place[0]])
+                obstacle = partial(self.fault_obstacle, budget.name, peers)
+                if not all(obstacle(u, v) for u, v in places):
+                    continue
+                if len(key) == 1:
+                    raise ModelError(f"{budget.name}: {key[0]} has no link that can fail")
+                raise ModelError(f"{budget.name}[{key!r}]: {obstacle(*places[0])}")
 
     def fault_obstacle(
-        self, budget: str, u: str, v: str, peers: Mapping[str, Collection[str]]
+        self, budget: str, peers: Mapping[str, Collection[str]], u: str, v: str
     ) -> str | None:
         """Return why the budget's fault can never happen from u to v, or None if it may."""
         if v not in peers[u] and not (self.may_dial(u) or self.may_dial(v)):
@@ -560,7 +563,7 @@ class NetworkLayout(NodeLayout):
         if isinstance(name, str):
             append = partial(self.append_to_node, name)
         elif name in self.channels and name in self.policy.set_channels:
-            append = partial(append_distinct, append)
+            append = partial(append_distinct, append_unordered)
         elif has_tag(name, "wish"):
             append = enqueue
         for fault in self.faults:

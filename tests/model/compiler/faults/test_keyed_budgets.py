@@ -3,6 +3,7 @@
 import json
 from dataclasses import dataclass, replace
 from itertools import permutations
+from math import isqrt
 
 import pytest
 
@@ -201,6 +202,35 @@ def test_symmetry_renames_the_counters(options):
     assert "symmetry" in reduced.stats.reductions
     assert full.stats.states / 6 <= reduced.stats.states < full.stats.states / 3
     assert reduced["nobody_is_alone"].status == full["nobody_is_alone"].status
+
+
+@dataclass(frozen=True)
+class Repeater:
+    other: str
+    count: int = 0
+
+    def start(self):
+        return self, [(self.other, 1), (self.other, 2)]
+
+    def receive(self, sender, message):
+        return replace(self, count=self.count + 1)
+
+
+def off_by_at_most_one(node: Repeater):
+    return 1 <= node.count <= 3
+
+
+@pytest.mark.parametrize("name", ["losses", "duplicates"])
+def test_symmetry_does_not_give_a_channel_the_others_budget(name):
+    network = Network(
+        {"a": Repeater("b"), "b": Repeater("a")},
+        when_quiescent=[off_by_at_most_one],
+        **{name: {("a", "b"): 1, ("b", "a"): 1}},
+    )
+    full = check(network).stats.states
+    reduced = check(replace(network, symmetric=[("a", "b")]))
+    # The two directions are independent, so states are pairs, and orbits unordered pairs.
+    assert (reduced.ok, reduced.stats.states) == (True, (full + isqrt(full)) // 2)
 
 
 @pytest.mark.parametrize(

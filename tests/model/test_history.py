@@ -21,6 +21,11 @@ from roamcheck import (
     check,
     linearizable,
 )
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.partial_order.reduced_search import search_to_fixed_point
+from roamcheck.checker.engines.memoized.partial_order.trial import stubborn_sets
+from roamcheck.checker.loading.networks import NetworkSystem
+from roamcheck.checker.verdicts.verdict import path_of
 
 MISSING = object()
 
@@ -329,17 +334,39 @@ def service(caches=False, **options):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("caches", [False, True])
-def test_engines_and_reductions_agree(caches):
-    plain = check(service(caches))
-    symmetric = check(service(caches, symmetric=[["c1", "c2"]]))
-    reference = check(service(caches), engine="reference")
-    reduced = check(service(caches), reduce=True)
-    for result in (plain, symmetric, reference, reduced):
-        assert result.strict().ok != caches
-        assert (result["linearizable"].trace is not None) == caches
-    assert not symmetric.warnings
-    assert symmetric.stats.states < plain.stats.states == reference.stats.states
+@pytest.mark.parametrize(("caches", "status"), [(False, "holds"), (True, "violated")])
+class TestEnginesAndReductions:
+    def test_each_engine_gives_the_verdict(self, caches, status, engine):
+        result = check(service(caches), engine=engine, reduce=False, strict=True)
+        assert result["linearizable"].status == status
+
+    def test_symmetry_reduction_renames_the_monitor(self, caches, status):
+        result = check(service(caches, symmetric=[["c1", "c2"]]), strict=True)
+        assert (result["linearizable"].status, result.warnings) == (status, ())
+        assert result.stats.states < check(service(caches)).stats.states
+
+    def test_partial_order_reduction_keeps_the_order_of_notes(self, caches, status):
+        def explore(model):
+            tables = MemoizedSearch(model, None, None, False)
+            return search_to_fixed_point(tables, stubborn_sets(tables), 10**6)
+
+        network = service(caches)
+        # Steps of a bystander commute with all others, so there is something to reduce.
+        network = replace(network, nodes={**network.nodes, "bystander": Bystander()})
+        reduced = NetworkSystem(network).with_model(explore)
+        assert (path_of(reduced.verdicts["linearizable"]) is not None) == (status == "violated")
+        if status == "holds":
+            full = check(network, reduce=False).stats
+            assert reduced.counts.transitions < full.transitions
+            assert reduced.counts.quiescent == full.quiescent
+
+
+class Bystander(Node):
+    def start(self):
+        self.set_timer("once")
+
+    def timeout(self, name):
+        pass
 
 
 def test_finished_calls_add_no_states():

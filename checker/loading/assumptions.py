@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most
 from roamcheck.model.compiler.faults.registry import assumed_faults
 from roamcheck.model.network import ALL, Network
@@ -17,7 +18,7 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
     yield from assumed_faults(net, branch_limits)
     if net.world == "ideal":
         yield "both ends detect a disconnect at once (world ideal)"
-    elif net.disconnects:
+    elif FaultBudget(net, "disconnects"):
         yield "each end detects a disconnect separately"
     # With a latency, durations decide when timers fire.
     if net.latency is None and has_timeouts(net):
@@ -28,14 +29,15 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
 
 
 def link_assumptions(net: Network) -> Iterator[str]:
-    reliable = "" if net.losses or net.duplicates else "reliable "
+    may_lose = bool(FaultBudget(net, "losses"))
+    reliable = "" if may_lose or FaultBudget(net, "duplicates") else "reliable "
     yield f"{reliable}FIFO links" if net.order == "fifo" else f"{reliable}links that may reorder"
     if synchronous := sorted({"–".join(sorted(link)) for link in net.synchronous}):
         yield f"synchronous delivery on {', '.join(synchronous)}"
     # `assumed_faults` states the budgets that are given by link.
     if net.losses and not isinstance(net.losses, Mapping):
         yield at_most(net.losses, "lost message", "lost messages")
-    if net.losses and net.return_lost:
+    if may_lose and net.return_lost:
         yield "a lost message returns to its sender"
     if net.duplicates and not isinstance(net.duplicates, Mapping):
         yield at_most(net.duplicates, "duplicate", "duplicates")

@@ -82,7 +82,7 @@ def test_lamport_mutex_is_refused_with_the_frozenset_hint():
 def test_lamport_mutex_with_frozensets_is_refused_for_its_tie_break(tmp_path):
     source = (ROOT / "examples/lamport_mutex.py").read_text().replace("tuple(", "frozenset(")
     (path := tmp_path / "mutex.py").write_text(
-        source.replace("within=", "symmetric=[names], within=")
+        source.replace("constraint=", "symmetric=[names], constraint=")
     )
     with pytest.raises(ModelError, match=r"not interchangeable: timers\(\) of .*enter"):
         check(path)
@@ -96,7 +96,7 @@ def test_lamport_mutex_with_frozensets_is_refused_for_its_tie_break(tmp_path):
         ({"symmetric": [("a", "z")]}, "no node 'z'"),
         ({"symmetric": [("a", "b"), ("b", "c")]}, "lists b twice"),
         ({"links": [("a", "b")]}, "links has"),
-        ({"at_once": [("a", "b")]}, "at_once has"),
+        ({"synchronous": [("a", "b")]}, "synchronous has"),
         ({"moves": [[Tell(name, "go") for name in NAMES]]}, "no counterpart"),
         ({"may": [Tell("c", "go")]}, "no counterpart"),
         ({"always": [lambda c: c.count < 1]}, "applies to c, not to b"),

@@ -298,3 +298,8 @@ def test_idle_links_and_groups_are_unreached():
 )
 def test_an_override_replaces_the_whole_budget(own, override, status):
     assert check(load(downlink(losses=own), losses=override))["delivered"].status == status
+
+
+def test_keys_that_allow_nothing_assume_what_no_budget_does():
+    nothing = {name: {RADIO: 0} for name in ("losses", "duplicates", "disconnects")}
+    assert load(downlink(**nothing)).heading() == load(downlink()).heading()

@@ -165,7 +165,7 @@ class PropertyResult:
         # A property that holds has a reason only if it holds vacuously.
         reason = f"but {self.reason}" if self.ok and self.reason else self.reason
         if self.failed and self.trace is not None:
-            reason = str(self.trace.displayed_violation or "")
+            reason = self.trace.violation_line
         if self.failure is not None and not str(self.failure.error):  # such as a bare `assert`
             reason = getattr(self.failure.trace.steps[-1].error, "place", reason)
         details = (

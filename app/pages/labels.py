@@ -7,14 +7,14 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import fields, is_dataclass
 
-from roamcheck.checker.traces.changes import display_value
 from roamcheck.checker.traces.export import is_plain_data
+from roamcheck.checker.traces.readable import has_own_repr, node_attributes, readable
 from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
 from .view import Table, truncate
 
 MAX_LABEL = 34  # characters on an arrow
-MAX_CELL = 400  # characters of one value of a class node
+MAX_CELL = 2_000  # characters of one value of a class node
 MAX_NAME = 18  # characters in an arrow's shortest label
 
 
@@ -40,8 +40,8 @@ def compact(value: object) -> str:
         return f"{{{', '.join(sorted(map(compact, value)))}}}"
     # A `Packet` is a frozen copy of a mutable message. Unquote the identifiers in its text.
     if isinstance(value, Packet):
-        return re.sub(r"(?<!\w)'([^\W\d]\w*)'", r"\1", str(value))
-    return shorten_enums(display_value(value)) or "''"
+        return re.sub(r"(?<!\w)'([^\W\d]\w*)'", r"\1", readable(value))
+    return shorten_enums(readable(value)) or "''"
 
 
 def field_table(value: object) -> Table:
@@ -52,9 +52,9 @@ def field_table(value: object) -> Table:
             return sorted(map(compact, content))
         return [*map(compact, content)] if type(content) is tuple else [compact(content)]
 
-    # A `Snapshot` is a frozen copy of a mutable node. It lists its values by attribute path.
+    # A `Snapshot` is a frozen copy of a mutable node. Each attribute gets a row.
     if isinstance(value, Snapshot):
-        return [(path, [truncate(text, MAX_CELL)]) for path, text in value.paths().items()]
+        return [(path, [truncate(text, MAX_CELL)]) for path, text in node_attributes(value).items()]
     # A value without fields gets a single row with an empty name.
     contents = named_fields(as_data(value)) or {"": value}
     return [(name, lines(content)) for name, content in contents.items()]
@@ -63,7 +63,8 @@ def field_table(value: object) -> Table:
 def as_data(message: object) -> object:
     """Unpack a mutable message if it is a dataclass or NamedTuple of plain data."""
     data = message.unpack() if isinstance(message, Packet) else None
-    return data if named_fields(data) and is_plain_data(data) else message
+    is_record = named_fields(data) and not has_own_repr(type(data))
+    return data if is_record and is_plain_data(data) else message
 
 
 def text_labels(text: str) -> tuple[str, ...]:
@@ -86,7 +87,7 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
 
     def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
         """Return one message's labels, from all fields that fit down to its type's name."""
-        if not field_texts:
+        if not field_texts or has_own_repr(type(message)):
             # No named fields: show the items of a plain tuple, or else the whole message.
             items = message if type(message) is tuple and message else (message,)
             return text_labels(" ".join(map(compact, items)))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import SlotChange, diff_values, display_value
+from roamcheck.checker.traces.changes import SlotChange, diff_values
 from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.fault_text import (
@@ -16,8 +16,9 @@ from roamcheck.checker.traces.fault_text import (
     timer_changes,
     timer_deadlines,
 )
-from roamcheck.checker.traces.histories import history_slots, note_changes, without_histories
+from roamcheck.checker.traces.histories import history_slots, note_changes
 from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.readable import readable
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.model.history import is_history
@@ -59,7 +60,7 @@ class NetworkPagePresenter(PagePresenter):
         headline = str(step)
         if type(step.consumed) is tuple:
             # Show a plain tuple message without the quotes around its strings.
-            headline = headline.replace(display_value(step.consumed), compact(step.consumed))
+            headline = headline.replace(readable(step.consumed), compact(step.consumed))
         headline = shorten_enums(headline)
         # The arrow already shows the sender.
         brief = headline.replace(f" from {source} to {target}", "").replace(f" from {source}", "")
@@ -152,23 +153,25 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
         return "", ""
     name = trace.property.replace("_", " ")
     violation = display_violation(trace.violation)
-    shown = without_histories(violation, trace.model).values
-    values = [f"{key} = {truncate(shorten_enums(text), 200)}" for key, text in shown]
-    values += trace.call_lines()
+    shown = trace.displayed_violation or violation
+    values = [f"{key} = {truncate(shorten_enums(text), 1_000)}" for key, text in shown.values]
     # `conjunct` is the text of the part of the property that failed.
-    subject = violation.conjunct or name
+    first, _, rest = violation.conjunct.strip("\n").partition("\n")
+    subject = first.rstrip(":") or name
     if violation != trace.violation:  # a built-in text, which does not name the property
         subject = name
-        values.insert(0, violation.conjunct.capitalize())
+        values.insert(0, shown.conjunct[:1].upper() + shown.conjunct[1:])
     headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."
-    return headline, "; ".join(values) + "." if values else ""
+    detail = "; ".join(values) + "." if values else ""
+    table = [*rest.splitlines(), *trace.call_lines()]
+    return headline, "\n".join([*table, detail]) if table else detail
 
 
 def change_lines(step: TraceStep) -> list[str]:
     """Return what a step changes in the nodes, or the traceback if it raises."""
     before, after = node_states(step.model, step.before), node_states(step.model, step.after)
     histories = history_slots(step.model)
-    changes: list[SlotChange] = []
+    changes = [*step.presenter.choices(step)]
     for name in before:
         if name in histories:
             changes += note_changes(name, step, histories[name])

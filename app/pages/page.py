@@ -85,7 +85,10 @@ def render_page(
     parts = {
         "TITLE": escape(view.title),
         "SENTENCE": escape(view.sentence or view.title),
-        "DETAIL": escape(view.detail),
+        # A message of several lines may be a table, whose columns must stay aligned.
+        "DETAIL": f"<pre>{escape(view.detail)}</pre>"
+        if "\n" in view.detail
+        else f"<p>{escape(view.detail)}</p>",
         "SETTING": "<br>".join(filter(None, (escape(view.setting), navigation))),
         "BAD": "bad" if view.is_failure else "",
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',

@@ -14,8 +14,10 @@ from roamcheck.nodes.values.identity import identity, index_of, is_same, node_id
 from roamcheck.nodes.values.snapshot import Snapshot
 
 from .display import display_change
+from .object_diff import diff_objects
 from .paths import diff_paths
 from .published import message_kind, message_text
+from .readable import readable
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,40 +63,44 @@ def diff_multiset(old: Any, new: Any, show: Callable[[Any], str] = display_value
     yield from (f"+ {show(message)}" for message in added)
 
 
-def diff_values(old: Value, new: Value) -> Iterator[str]:
+def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str]:
     """Yield the differences between two values, recursing into the fields of dataclasses.
 
     A `NodeState` is a node with its links and crash flag. A `Snapshot` is the frozen state of a
-    node object, which is compared by attribute path.
+    node object, which is compared by attribute path. `is_stored` asks for the wording of JSON,
+    which cannot change.
     """
+    show = display_value if is_stored else readable
     match old, new:
         case NodeState(), NodeState():
             if node_identity(old.node) != node_identity(new.node):
-                yield from diff_values(old.node, new.node)
+                yield from diff_values(old.node, new.node, is_stored)
             yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             if old.up != new.up:
                 yield "it is up again" if new.up else "it is down"
         case Snapshot(), Snapshot():
-            yield from diff_paths(old.paths(), new.paths())
+            yield from diff_paths(old.paths(), new.paths()) if is_stored else diff_objects(old, new)
         # The remaining budget is bookkeeping, so its changes are not shown.
         case NetworkBudget(), NetworkBudget():
             return
         case frozenset(), frozenset():
-            yield from diff_multiset(sorted(old, key=stable_repr), sorted(new, key=stable_repr))
+            yield from diff_multiset(
+                sorted(old, key=stable_repr), sorted(new, key=stable_repr), show
+            )
         case tuple(), tuple() if type(old) is type(new) is tuple and is_queue_update(old, new):
-            yield from diff_queue(old, new)
+            yield from diff_queue(old, new, show)
         case _ if type(old) is type(new) and is_dataclass(old) and not isinstance(old, type):
             for field in fields(old):
                 a, b = getattr(old, field.name), getattr(new, field.name)
                 if is_same(a, b):
                     continue
                 if type(a) is type(b) is tuple and len(a) == len(b):  # a record, not a queue
-                    yield f"{field.name} {display_value(a)} → {display_value(b)}"
+                    yield f"{field.name} {show(a)} → {show(b)}"
                 else:
-                    yield from (f"{field.name} {text}" for text in diff_values(a, b))
+                    yield from (f"{field.name} {text}" for text in diff_values(a, b, is_stored))
         case _:
-            yield f"{display_value(old)} → {display_value(new)}"
+            yield f"{show(old)} → {show(new)}"
 
 
 def is_queue_update(old: tuple[Any, ...], new: tuple[Any, ...]) -> bool:

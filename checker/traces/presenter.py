@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from io import StringIO
 from typing import Any
 
+from roamcheck.checker.text import escape_controls
 from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.channels import payload
@@ -26,6 +27,7 @@ from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display
 from .elapsed import is_tick
 from .histories import history_slots, note_changes
 from .links import LinkSlots
+from .readable import fold, node_attributes, readable
 from .trace import Presenter, Trace, TraceStep
 
 # Bookkeeping that the headlines or `fault_text` already cover.
@@ -54,17 +56,35 @@ EVENTS = {  # by action: the handler whose last argument the step consumes
 }
 
 
+def has_class_nodes(state: State) -> bool:
+    return any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in state)
+
+
 def node_lines(node: Any) -> list[str]:
-    """Format a node in full; a class node gets a line for each attribute path."""
+    """Format a node in full; a class node gets a line for each attribute."""
     if isinstance(node, Snapshot):
-        return [f"{path} = {text}" for path, text in node.paths().items()]
-    return [display_value(node)]
+        return [
+            line
+            for name, text in node_attributes(node).items()
+            for line in fold(f"{name} = {text}")
+        ]
+    return [readable(node)]
 
 
 @dataclass(frozen=True)
 class NodePresenter(Presenter):
     describe: Callable[[Any], object] | None = None  # the user's text for a message
     imports: Callable[[], AbstractContextManager[object]] = nullcontext  # to call user code in
+    is_stored: bool = False  # whether to use the wording of JSON, which cannot change
+
+    def show(self, value: Any) -> str:
+        if self.is_stored:
+            return display_value(value)
+        with self.imports():
+            return readable(value)
+
+    def format_message(self, message: Any) -> str:
+        return self.description(message) or self.show(message)
 
     def nodes(self, model: Model, state: State) -> dict[str, Any]:
         slots = zip(model.layout.slots, state, strict=True)
@@ -93,7 +113,7 @@ class NodePresenter(Presenter):
             return None
         # The handler's last argument is the message, timer or action. For frozen nodes without
         # `describe`, the trace shows the whole call of a delivery or timeout instead.
-        has_classes = any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in before)
+        has_classes = has_class_nodes(before)
         return call.arguments[-1] if has_classes or self.describe or step.action == "act" else None
 
     def message(self, step: Step, before: State) -> Any:
@@ -127,7 +147,7 @@ class NodePresenter(Presenter):
             return text
         arguments = step.arguments
         consumed_slot = step.step.footprint.takes
-        show = self.format_message if "from" in arguments else display_value
+        show = self.format_message if "from" in arguments else self.show
         message = show(step.consumed)
         if step.step.fairness_class is None:  # a hand-written transition system
             source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
@@ -146,9 +166,29 @@ class NodePresenter(Presenter):
             ]
             return f"{arguments['who']} {' and '.join(parts)}"
         values = {"consumed": message, "message": None, **arguments}
+        if step.action == "tell":  # its argument is the stored text of the message
+            inputs = (args for _, event, args in step.events if event == "receive")
+            values["message"] = next((self.show(args[1]) for args in inputs), values["message"])
         return HEADLINES[step.action].format_map(values) + fault_text.connection_suffix(step)
 
     def changes(self, step: TraceStep) -> list[SlotChange]:
+        stored = replace(self, is_stored=True)
+        return stored.differences(replace(step, presenter=stored))
+
+    def displayed_changes(self, step: TraceStep) -> list[SlotChange]:
+        with self.imports():
+            return [*self.choices(step), *(self.differences(step) if step.error is None else ())]
+
+    def choices(self, step: TraceStep) -> list[SlotChange]:
+        if not has_class_nodes(step.before):
+            return []
+        from .choices import step_choices  # frozen nodes need none of its imports
+
+        # Handlers run again here, and have already printed what they print.
+        with self.imports(), redirect_stdout(StringIO()):
+            return [*step_choices(step)]
+
+    def differences(self, step: TraceStep) -> list[SlotChange]:
         """Return the changes of nodes first, then those of channels and other slots."""
         links = LinkSlots.of(step.model)
         histories = history_slots(step.model)
@@ -184,7 +224,7 @@ class NodePresenter(Presenter):
         if is_same(old, new):
             return iter(())
         name = spec.name.strip("()")
-        show = self.format_message if is_channel else display_value
+        show = self.format_message if is_channel else self.show
         # This slot queues a node's requests to open or close links.
         if spec.name.startswith("(links of "):
             return fault_text.request_changes(name, old, new)
@@ -194,7 +234,7 @@ class NodePresenter(Presenter):
         elif is_channel and self.describe:
             texts = diff_queue(old, new, show)
         else:
-            texts = diff_values(old, new)
+            texts = diff_values(old, new, self.is_stored)
         return (SlotChange(name, text) for text in texts)
 
     def slot_lines(self, value: Value) -> list[str]:
@@ -215,7 +255,7 @@ class NodePresenter(Presenter):
             ]
         if type(value) is tuple:
             return [fault_text.format_queued(item, self.format_message) for item in value]
-        return [display_value(value)]
+        return [self.show(value)]
 
     def labelled_slot_lines(self, label: str, value: Value) -> list[str]:
         text = None if isinstance(value, NodeState) else fault_text.format_fault_slot(label, value)
@@ -239,5 +279,10 @@ class NodePresenter(Presenter):
         # A hand-written transition system has no nodes, so all its slots are shown.
         values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
         lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
-        lines += [f"{INDENT}{name} = {display_value(value)}" for name, value in values.items()]
-        return "\n".join([*lines, super().explain(trace)])
+        lines += [f"{INDENT}{name} = {self.show(value)}" for name, value in values.items()]
+        if has_class_nodes(initial):
+            from .choices import initial_choices
+
+            with self.imports(), redirect_stdout(StringIO()):
+                lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
+        return "\n".join([*map(escape_controls, lines), super().explain(trace)])

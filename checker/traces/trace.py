@@ -18,9 +18,10 @@ from typing import Any, Protocol
 from roamcheck.checker.html import html_table
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.text import escape_controls
-from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
+from roamcheck.checker.verdicts.failures import INDENT, summarize, user_frames
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import HandlerError
@@ -33,13 +34,20 @@ from .elapsed import is_tick, tick_seconds
 from .fates import TrackedMessage
 from .histories import call_table, history_slots, without_histories
 from .links import LinkSlots
+from .paths import excerpt
 from .published import message_data, message_kind
+from .readable import fold, readable
+from .violations import culprits
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {
-    PropertyKind.EVENTUALLY_ALWAYS: "it is false in a cycle that can repeat forever",
-    PropertyKind.LEADS_TO: "the goal is never reached in a cycle that can repeat forever",
+    PropertyKind.EVENTUALLY_ALWAYS: "it is false",
+    PropertyKind.LEADS_TO: "the goal is never reached",
 }
+
+
+def for_nodes(names: Sequence[str]) -> str:
+    return f" for {' and '.join(names)}" if names else ""
 
 
 def live_node(node: Any) -> Any:
@@ -95,6 +103,11 @@ class TraceStep:
     def changes(self) -> Sequence[SlotChange]:
         """The differences between the states before and after."""
         return self.presenter.changes(self) if self.error is None else ()
+
+    @property
+    def displayed_changes(self) -> Sequence[SlotChange]:
+        """The step's choices and changes, as text and pages show them."""
+        return self.presenter.displayed_changes(self)
 
     def __str__(self) -> str:
         if self.error is None:
@@ -196,21 +209,60 @@ class Trace:
 
     @builtins.property
     def displayed_violation(self) -> Violation | None:
-        """The violation, in words that cannot be read as a success.
+        """The violation with readable values, and with the nodes for which it occurs.
 
-        A stored violation usually states the condition that should have held, so it gets the prefix
-        "not true". A witness, an exception and a text that already describes a failure need none. A
-        lasso gets the reason why its cycle violates the property.
+        A lasso gets the reason why its cycle violates the property.
         """
         if self.violation is None:
             return None
         shown = without_histories(display_violation(self.violation), self.model)
-        for prop in self.model.properties if self.loop_start is not None else ():
-            if prop.name == self.property and prop.kind in CYCLE_FAILURES:
-                return Violation(CYCLE_FAILURES[prop.kind], shown.values)
-        if self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION:
-            return shown
-        return Violation(f"not true: {shown.conjunct}", shown.values)
+        text = shown.conjunct
+        nodes = self.system.presenter.nodes(self.model, self.vectors[-1])
+        names = [name for name, _ in shown.values if name in nodes]
+        prop = next((p for p in self.model.properties if p.name == self.property), None)
+        with self.system.imports():
+            values = self.readable_values(shown)
+            is_lasso = self.loop_start is not None
+            if (
+                prop
+                and prop.kind in CYCLE_FAILURES
+                and (is_lasso or prop.kind is PropertyKind.LEADS_TO)
+            ):
+                start = self.length if self.loop_start is None else self.loop_start
+                names = [n for n in culprits(self.model, prop, self.vectors, start) if n in nodes]
+                failure = CYCLE_FAILURES[prop.kind] + for_nodes(names)
+                text = (
+                    f"{failure} in a cycle that can repeat forever"
+                    if is_lasso
+                    else f"{text}, and {failure}"
+                )
+            elif names and text.replace(" ", "_") == self.property:  # the text would add nothing
+                text = f"it is false{for_nodes(names)}"
+        return Violation(text, values)
+
+    def readable_values(self, violation: Violation) -> tuple[tuple[str, str], ...]:
+        """Return the violation's values, with the readable text of each that is a node."""
+        # A step property also shows a node as it was before the last step.
+        states = [self.system.presenter.nodes(self.model, state) for state in self.vectors[-2:]]
+        values = []
+        for name, text in violation.values:
+            nodes = [
+                node
+                for state in reversed(states)
+                for key, node in state.items()
+                if key == name or isinstance(node, Snapshot)
+            ]
+            values.append((name, next((readable(n) for n in nodes if stable_str(n) == text), text)))
+        return tuple(values)
+
+    @builtins.property
+    def violation_line(self) -> str:
+        """The violation on one short line, for a table."""
+        if (violation := self.displayed_violation) is None:
+            return ""
+        first, _, rest = violation.conjunct.strip().partition("\n")
+        values = tuple((name, excerpt(text)) for name, text in violation.values)
+        return f"{first} …" if rest else str(Violation(first, values))
 
     def call_lines(self) -> list[str]:
         """Return the table of calls of each `History` that the violation names."""
@@ -224,9 +276,15 @@ class Trace:
         if (violation := self.displayed_violation) is None:
             return []
         error = self.steps[-1].error if self.steps else None
+        first, *rest = violation.conjunct.rstrip("\n").split("\n")
         return [
-            f"   {self.outcome}: {violation.conjunct}",
-            *(f"{INDENT}{name} = {value}" for name, value in violation.values),
+            f"   {self.outcome}: {first}".rstrip(),
+            *(INDENT + line for line in rest),
+            *(
+                INDENT + line
+                for name, text in violation.values
+                for line in fold(f"{name} = {text}")
+            ),
             *(INDENT + line for line in self.call_lines()),
             *(user_frames(error) if error is not None else ()),
             *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
@@ -244,10 +302,13 @@ class Trace:
         return self.system.presenter.explain(self)
 
     def _repr_html_(self) -> str:
-        rows = [(str(s.number), str(s), "\n".join(map(str, s.changes))) for s in self.merged_steps]
+        rows = [
+            (str(s.number), str(s), "\n".join(map(str, s.displayed_changes)))
+            for s in self.merged_steps
+        ]
         cycle = self.loop_start
         footer = [] if cycle is None else [f"steps {cycle + 1}–{self.length} repeat forever"]
-        footer += [line.strip() for line in self.conclusion()]
+        footer += [line.removeprefix("   ") for line in self.conclusion()]
         return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
 
 
@@ -314,6 +375,14 @@ class Presenter(ABC):
     def messages(self, trace: Trace) -> list[TrackedMessage]:
         """Return every message of the trace with its fate, in the order of sending."""
 
+    def displayed_changes(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return the step's choices and changes for display. JSON has `changes` instead."""
+        return step.changes
+
+    def choices(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return what the step's calls of `choose` returned."""
+        return ()
+
     def labelled_slot_lines(self, label: str, value: Value) -> Iterable[str]:
         """As `slot_lines`, also for a value that only its slot's label explains."""
         return self.slot_lines(value)
@@ -362,7 +431,7 @@ class Presenter(ABC):
         """Yield the step's headline and changes."""
         span = f" (steps {step.number - step.count + 1}–{step.number})" if step.count > 1 else ""
         yield f"{step.number:>4}  {step}{span}"
-        yield from (f"{INDENT}{change}" for change in step.changes)
+        yield from (f"{INDENT}{change}" for change in step.displayed_changes)
 
     def recurrence(self, trace: Trace) -> str | None:
         """Return a remark if the violation recurs although the trace is finite."""

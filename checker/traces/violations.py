@@ -263,14 +263,39 @@ def has_unmet_premise(space: StateSpace[S], prop: Property, states: Sequence[S],
 
     The execution stays in `states[loop:]` forever.
     """
+    return next(unmet_premises(space, prop, states, loop), None) is not None
+
+
+def unmet_premises(
+    space: StateSpace[S], prop: Property, states: Sequence[S], loop: int
+) -> Iterator[tuple[Predicate, Predicate]]:
+    """Yield each (premise, goal) of a `leads_to` property that the execution violates."""
     # The predicates alternate: premise, goal. `evaluate` returns None if one is true.
     for premise, goal in zip(prop.predicates[::2], prop.predicates[1::2], strict=True):
         start = len(states)  # of the longest suffix in which the goal never holds
         while start and space.evaluate(goal, states[start - 1]) is not None:
             start -= 1
         if start <= loop and any(space.evaluate(premise, s) is None for s in states[start:]):
-            return True
-    return False
+            yield premise, goal
+
+
+def culprits(model: Model, prop: Property, states: Sequence[State], loop: int) -> list[str]:
+    """Return the nodes for which a liveness property fails, which its stored violation omits."""
+    space = ReferenceSpace(model)
+    failing: Sequence[Predicate] = ()
+    if prop.kind is PropertyKind.LEADS_TO:
+        failing = next(unmet_premises(space, prop, states, loop), ())
+    elif prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
+        failing = [p for p in prop.predicates if any(space.evaluate(p, s) for s in states[loop:])][
+            :1
+        ]
+    # A predicate that takes `net` reads every slot, but its violation lists its other arguments.
+    names = [
+        model.layout.slots[slot].name for p in failing if not p.reads_lazily for slot in p.reads
+    ]
+    violations = (space.evaluate(p, s) for p in failing if p.reads_lazily for s in states[loop:])
+    names += [name for violation in violations if violation for name, _ in violation.values]
+    return [*dict.fromkeys(names)]
 
 
 def why_unfair(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> str | None:

@@ -56,6 +56,9 @@ class MergedSnapshot(Snapshot):
         state = self.variants[0]
         return node_paths(state.definition, state.form, state.timers)
 
+    def frozen(self) -> tuple[Any, Any]:
+        return self.variants[0].form, self.variants[0].definition.references
+
     def portable_digest(self) -> str:
         state = self.variants[0]
         attributes = portable_digest(state.form, state.definition.references)

@@ -33,6 +33,9 @@ class FrozenPacket(Packet):
     def portable_digest(self) -> str:
         return portable_digest(self.form, self.references)
 
+    def frozen(self) -> tuple[Form, References]:
+        return self.form, self.references
+
     def __repr__(self) -> str:
         return format_form(self.form, self.references)
 

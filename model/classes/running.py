@@ -123,6 +123,9 @@ class RunningState(UnbuiltNode):
     def paths(self) -> Mapping[str, str]:
         return self.texts
 
+    def frozen(self) -> tuple[Any, Any]:
+        return self.rewind_point.form, self.definition.references
+
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         """Run a handler with random choices, and return its one outcome, or [] if it defers.
 

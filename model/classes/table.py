@@ -253,7 +253,11 @@ class LocalStateTable:
             (self.sampled if usage is Usage.UNKNOWN else self.sampled_folds).add(place)
 
     def run(
-        self, definition: NodeDefinition, derivation: Derivation, is_guarded: bool
+        self,
+        definition: NodeDefinition,
+        derivation: Derivation,
+        is_guarded: bool,
+        runner: type[ScriptedCall] = ScriptedCall,
     ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
         state, call, script = derivation
@@ -261,7 +265,7 @@ class LocalStateTable:
         if not self.runs % RUNS_PER_COLLECTION and not gc.isenabled():
             gc.collect(1)  # engines disable the collector, but live nodes have cycles
         node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
-        effects = ScriptedCall(definition, node, () if state is None else state.timers, script)
+        effects = runner(definition, node, () if state is None else state.timers, script)
         try:
             if not effects.run(call, is_guarded):
                 return effects, None

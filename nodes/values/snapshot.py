@@ -30,6 +30,10 @@ class Digested:
         """Return a coarser digest that is the same in every version of Python."""
         return self.digest
 
+    def frozen(self) -> tuple[Any, Any] | None:
+        """Return the value's form and the `References` that resolve its names, for display."""
+        return None
+
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Digested) and self.digest == other.digest
 

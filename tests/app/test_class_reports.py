@@ -133,8 +133,8 @@ def test_steps_show_actions_paths_and_descriptions(result):
     text = str(result["unsold"].trace)
     assert "client performs action {'buy': 'tea'}" in text
     assert "client→store: + <ORDER> tea" in text
-    assert "store: counts['tea'] 0 → 1" in text
-    assert "counts['tea'] = 1" in export.format_step(result["unsold"].trace, 2)
+    assert "store: counts['tea']: 0 → 1" in text
+    assert "counts = {'tea': 1}" in export.format_step(result["unsold"].trace, 2)
 
 
 def test_trace_gives_fresh_nodes_and_messages(result):

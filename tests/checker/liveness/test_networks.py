@@ -49,7 +49,7 @@ def negative(a):
 def test_timer_that_can_fire_forever_without_effect_violates_liveness(check):
     result = check(automaton(lambda n: [] if n else [0, 1], at_last=[finished], rests=True))
     result.assert_violated("finished", "rests", within=1)
-    assert "finished is violated: it is false in a cycle" in str(result.traces["finished"])
+    assert "finished is violated: it is false for a in a cycle" in str(result.traces["finished"])
 
 
 def test_endless_messages_to_self_violate_termination(check):

@@ -1,0 +1,166 @@
+"""Describe how a step changed a class node, whose attributes may share objects.
+
+A state does not record which of its objects is which in the next state. So both object graphs are
+walked together, and two objects are taken to be the same if they are first met at the same path,
+their *home*. Any such matching gives a true description, because each other path to them is
+reported when it comes to lead elsewhere. To give the expected one, a shared object is met as late
+as possible: first as the value in a dict, which tends to own it, then as an attribute, and last as
+an item of a list, whose positions shift.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from heapq import heappop, heappush
+
+from roamcheck.nodes.values.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUPLE, Term, links
+from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.values.text import MAX_DEPTH, is_link, is_record
+
+from .paths import diff_paths, excerpt, format_replacement
+from .readable import ReadablePrinter, printer_of, running_timers
+
+ABSENT = object()
+RANKS = {MAPPING: 1, OBJECT: 2}  # of a shared object, by the style of its holder
+LAST_RANK = 3
+Position = tuple[int, ...]  # the index of each part along a path; orders the lines
+
+
+def diff_objects(old: Snapshot, new: Snapshot) -> list[str]:
+    """Return a line for each value that differs between two states of a class node."""
+    before, after = printer_of(old), printer_of(new)
+    if before is None or after is None:
+        return [*diff_paths(old.paths(), new.paths())]
+    lines = [*ObjectDiff(before, after).lines()]
+    if old.kind is not new.kind:
+        lines.insert(0, f"class: {old.kind.__name__} → {new.kind.__name__}")
+    if running_timers(old) != running_timers(new):
+        lines += diff_paths(running_timers(old), running_timers(new))
+    return lines or ["changes only in the order, sharing or internal state of its values"]
+
+
+class Side:
+    """One of the two states."""
+
+    def __init__(self, printer: ReadablePrinter) -> None:
+        self.printer = printer
+        self.referrers = Counter(number for term in printer.form for number in links(term))
+
+    def style(self, term: Term) -> str | None:
+        record = self.printer.follow(term)
+        is_compound = is_record(record) or (type(record) is tuple and record[0] == TUPLE)
+        return record[0] if is_compound else None
+
+    def is_shared(self, term: Term) -> bool:
+        return is_link(term) and self.referrers[term[1]] > 1
+
+    def home(self, term: Term) -> str | None:
+        return self.printer.homes.get(term[1]) if is_link(term) else None
+
+    def is_mutable(self, term: Term) -> bool:
+        """Return whether this is an object or dict that can change in place."""
+        style = self.style(term)
+        return style in (OBJECT, MAPPING) and not self.printer.is_value(self.printer.follow(term))
+
+    def parts(self, term: Term) -> dict[str, Term]:
+        return dict(self.printer.children(term))
+
+    def text(self, path: str, term: Term, is_complete: bool = False) -> str:
+        self.printer.is_complete = is_complete
+        return self.printer.format_at(path, term)
+
+
+class ObjectDiff:
+    def __init__(self, before: ReadablePrinter, after: ReadablePrinter) -> None:
+        self.before = Side(before)
+        self.after = Side(after)
+        # (rank, depth, position, path, whether an enclosing value gets the line, old, new)
+        self.queue: list[tuple[int, int, Position, str, bool, Term, Term]] = []
+        self.matched: set[str] = set()  # the homes of the objects that are in both states
+
+    def lines(self) -> Iterator[str]:
+        # Texts name the homes of shared objects, so all homes must be known first.
+        for _, path, old, new in sorted(self.walk(), key=lambda entry: entry[0]):
+            name = path.removeprefix(".")
+            if old is ABSENT:
+                yield f"+ {name} = {excerpt(self.after.text(path, new), limit=400)}"
+            elif new is ABSENT:
+                yield f"− {name} = {excerpt(self.before.text(path, old), limit=400)}"
+            else:
+                # A repr may hide the attribute that changed.
+                for is_complete in (False, True):
+                    was = self.before.text(path, old, is_complete)
+                    now = self.after.text(path, new, is_complete)
+                    if was != now:
+                        yield f"{name}: {format_replacement(was, now)}"
+                        break
+
+    def walk(self) -> Iterator[tuple[Position, str, Term, Term]]:
+        """Give the objects their homes, and yield the values that are compared as a whole."""
+        self.enter((), "", False, self.before.printer.form[0], self.after.printer.form[0])
+        while self.queue:
+            _, depth, position, path, is_covered, old, new = heappop(self.queue)
+            home = self.before.home(old)
+            if home is not None and home == self.after.home(new) and home in self.matched:
+                continue
+            if depth < MAX_DEPTH and self.is_same_object(path, old, new):
+                self.enter(position, path, False, old, new)
+                continue
+            if not is_covered:
+                yield position, path, old, new
+            if self.before.home(old) is None and self.before.style(old) and depth < MAX_DEPTH:
+                self.enter(position, path, True, old, ABSENT)
+            if self.after.home(new) is None and self.after.style(new) and depth < MAX_DEPTH:
+                self.enter(position, path, True, ABSENT, new)
+
+    def is_same_object(self, path: str, old: Term, new: Term) -> bool:
+        """Return whether two values are one container or object, to be compared part by part."""
+        before, after = self.before, self.after
+        style = before.style(old)
+        if style is None or style != after.style(new):
+            return False
+        if before.home(old) is not None or after.home(new) is not None:
+            return False
+        was, now = before.printer.follow(old), after.printer.follow(new)
+        if style != TUPLE and was[1] != now[1]:  # the classes
+            return False
+        if style in (SEQUENCE, TUPLE):
+            has_objects = before.printer.is_expanded(old) or after.printer.is_expanded(new)
+            return has_objects and not self.has_shifted(path, old, new)
+        if style == OPAQUE:
+            return before.printer.special_text(was) == after.printer.special_text(now)
+        # An object with only private attributes is better described by its own repr.
+        is_private = all(label.startswith("._") for label in after.parts(new))
+        if (
+            style == OBJECT
+            and is_private
+            and before.printer.own_text(was) != after.printer.own_text(now)
+        ):
+            return False
+        return before.is_mutable(old)
+
+    def has_shifted(self, path: str, old: Term, new: Term) -> bool:
+        """Return whether a list has gained or lost an item anywhere but at its end."""
+        was, now = self.before.parts(old), self.after.parts(new)
+        return len(was) != len(now) and any(
+            self.before.text(path, was[label]) != self.after.text(path, now[label])
+            for label in was.keys() & now.keys()
+        )
+
+    def enter(self, position: Position, path: str, is_covered: bool, old: Term, new: Term) -> None:
+        """Make `path` the home of the objects, and queue their parts."""
+        for side, term in ((self.before, old), (self.after, new)):
+            if is_link(term) and side.is_mutable(term):
+                side.printer.homes[term[1]] = path
+        if not is_covered:
+            self.matched.add(path)
+        was, now = self.before.parts(old), self.after.parts(new)
+        style = self.after.style(new) or self.before.style(old) or ""
+        for index, label in enumerate(now | was):
+            a, b = was.get(label, ABSENT), now.get(label, ABSENT)
+            is_shared = self.before.is_shared(a) or self.after.is_shared(b)
+            rank = RANKS.get(style, LAST_RANK) if is_shared else 0
+            # The last two numbers keep the entries of the two states apart.
+            place = (*position, index, old is ABSENT, new is ABSENT)
+            heappush(self.queue, (rank, len(place) // 3, place, path + label, is_covered, a, b))

@@ -1,0 +1,98 @@
+"""Recover what `choose` returned in a step of a trace.
+
+The search keeps only a handler's distinct outcomes. For display, the handler runs again with each
+script, and the runs that agree with the step's effects are kept.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any, NamedTuple, TypeVar
+
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.sends import Note
+from roamcheck.nodes.values.forms import Form
+from roamcheck.nodes.values.freezing import freeze
+from roamcheck.nodes.values.identity import identity
+
+from .calls import NodeFailure, Script, ScriptedCall, all_choices
+from .merging import MergedSnapshot
+from .table import Derivation, LocalState, Transition, result_key
+
+T = TypeVar("T")
+
+
+class Choice(NamedTuple):
+    chosen: int
+    options: tuple[Form, ...]  # frozen, since the handler may go on to change them
+
+
+class RecordedCall(ScriptedCall):
+    choices: tuple[Choice, ...] = ()
+
+    def select(self, options: Sequence[T]) -> T:
+        index = self.pick(len(options))
+
+        def forms() -> tuple[Form, ...]:
+            references = self.definition.references
+            return tuple(freeze(option, references, lenient=True).form for option in options)
+
+        if len(options) > 1:
+            self.choices += (Choice(index, self.definition.guards.paused(forms)),)
+        return options[index]
+
+
+class Run(NamedTuple):
+    choices: tuple[Choice, ...]
+    result: Transition | NodeFailure
+
+
+def runs(node: MergedSnapshot, state: LocalState, call: HandlerCall) -> list[Run]:
+    """Return each way in which the call can go."""
+
+    def run(script: Script) -> tuple[ScriptedCall, Run | None]:
+        derivation = Derivation(state, call, script)
+        effects, result = node.merger.table.run(state.definition, derivation, False, RecordedCall)
+        assert isinstance(effects, RecordedCall)
+        return effects, None if result is None else Run(effects.choices, result)
+
+    return [each for each in all_choices(call, run) if each is not None]
+
+
+def choices_before_failure(node: MergedSnapshot, failure: NodeFailure) -> tuple[Choice, ...]:
+    assert isinstance(failure.source, HandlerCall)
+    for choices, result in runs(node, node.variants[0], failure.source):
+        if isinstance(result, NodeFailure) and result.place == failure.place:
+            return choices
+    return ()
+
+
+def choices_between(
+    start: LocalState,
+    calls: Sequence[HandlerCall],
+    end: MergedSnapshot,
+    sent: Sequence[tuple[str, Any]],
+) -> tuple[Choice, ...]:
+    """Return choices by which the calls lead to `end`, or none if they cannot be told.
+
+    `sent` has the (receiver, message) pairs that the node is seen to send. It tells apart the runs
+    that end in the same state.
+    """
+    paths: list[tuple[tuple[Choice, ...], Transition]] = [((), Transition(start, ()))]
+    for call in calls:
+        paths = [
+            (choices + run.choices, Transition(run.result.state, so_far.sends + run.result.sends))
+            for choices, so_far in paths
+            for run in runs(end, so_far.state, call)
+            if isinstance(run.result, Transition)
+        ]
+    paths = [p for p in paths if end.digest in (p[1].state.digest, p[1].state.unordered_digest)]
+    seen = Counter(map(identity, sent))
+    paths = [path for path in paths if messages(path[1]) == seen] or paths
+    return paths[0][0] if len({result_key(result) for _, result in paths}) == 1 else ()
+
+
+def messages(result: Transition) -> Counter[str]:
+    sends = ((send.to, send.word) if isinstance(send, Note) else send for send in result.sends)
+    return Counter(identity(send) for send in sends if type(send) is tuple)

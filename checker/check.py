@@ -12,10 +12,10 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 
 from .audit.run import audited
+from .diagnosis.run import Diagnostician, with_note
 from .engines import dispatch
 from .engines.dispatch import Observer
 from .engines.memoized.engine import MemoizedSearch
-from .engines.memoized.growth import with_growth_note
 from .engines.symmetry.applicability import option_obstacle
 from .options import EngineOptions
 from .result import PropertyResult, Result
@@ -54,11 +54,14 @@ def check_system(
     options: EngineOptions | None = None,
     progress: Observer | None = None,
     *,
+    diagnoses: bool = True,
     choose_merging: bool = True,
     counts_guards: bool = False,
     on_violation: ViolationListener | None = None,
 ) -> Result:
     """Explore the system's state space and return a verdict for each selected property.
+
+    `diagnoses` explains a search that takes long or stops at a limit, which takes a little time.
 
     With `choose_merging=False`, dict orders of class nodes are merged only if the system already
     does so, as one that replays a trace may. `counts_guards` fills `Result.uncovered_guards`.
@@ -81,7 +84,12 @@ def check_system(
         builder.merge_dict_orders(check.is_local)
     # The argument says why this engine or these options rule out symmetry; None if they do not.
     builder.allow_symmetry(option_obstacle(engine, options))
-    result = check.run()
+    if diagnoses:
+        diagnostician = Diagnostician(builder, options)
+        check.progress = diagnostician.watching(progress)
+        result = diagnostician.explained(check.run())
+    else:
+        result = check.run()
     return result.strict() if options.strict else result
 
 
@@ -180,7 +188,7 @@ class Check:
                     self.announcer.add(EarlyViolation(name, trace, result.stats.states))
         elif self.earlier is None:
             # If the next search takes long, tell the user once that an exception is already known.
-            self.progress = with_growth_note(self.progress, lambda: PAST_FAILURE)
+            self.progress = with_note(self.progress, lambda _: PAST_FAILURE)
         self.earlier = result
         raise ExcludeFailure(error)
 

@@ -78,7 +78,9 @@ def explore(
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED
         with report.progress(system.name) as progress:
             options = EngineOptions(max_states=limit, reduce=False)
-            result = check_system(system, options=options, progress=progress, choose_merging=False)
+            result = check_system(
+                system, options=options, progress=progress, diagnoses=False, choose_merging=False
+            )
     # Keep the model's own modules importable while the page is served.
     click.get_current_context().with_resource(system.imports())
     try:

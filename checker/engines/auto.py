@@ -20,7 +20,6 @@ from roamcheck.nodes.errors import RebuildModel
 
 from .handover import Handover, hand_over_by, state_bytes
 from .memoized.engine import MemoizedSearch
-from .memoized.growth import fastest_growing, with_growth_note
 from .memoized.partial_order.trial import (
     ReductionTrial,
     finish_reduced,
@@ -64,9 +63,6 @@ def explore(
     is_network = not model.declares_quiescence
     notes: tuple[str, ...] = ()
     if (max_memory is None and checkpoint is None and not debug) or needs_python(model):
-        # If a network's search takes long, log once what makes its state space grow.
-        if is_network:
-            observe = with_growth_note(observe, phase.diagnose)
         if (final := phase.run(Handover(always_compiles=workers > 1), observe)) is not None:
             return replace(phase.conclude(final, observe), seconds=monotonic() - began)
     elif is_network and phase.reduce and not debug:
@@ -120,7 +116,6 @@ class PythonPhase:
     reduce: bool  # whether partial-order reduction is allowed and sound
     search: MemoizedSearch | None = None
     partial: Exploration | None = None  # the result at the hand-over
-    growth: str = ""  # describes the part of the state that keeps taking new values
     discovered: int = 0  # the states at the hand-over, which may have been before a rebuild
 
     @cached_property
@@ -142,7 +137,7 @@ class PythonPhase:
         model = self.model
         learned = self.learned
         if "hand-over" in learned:
-            self.growth, self.reduce, self.discovered = learned["hand-over"]
+            self.reduce, self.discovered = learned["hand-over"]
             return None
         search = self.search = resume_or_start(model, *self.limits)
         if model.hints.keep_tables is not None:
@@ -154,16 +149,12 @@ class PythonPhase:
             learned["postponed"] = True
         # The trial of partial-order reduction has taken over from the plain search.
         if trial.reduced is not None:
-            result = trial.result(search, result)
-            self.growth = "" if result.complete else fastest_growing(search)
-            return result
+            return trial.result(search, result)
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
             return result
         handover.finish(search)
-        if not model.declares_quiescence and not result.complete:
-            self.growth = fastest_growing(search)
         if result.interrupted or not search.hands_over:
             return result
         # A scenario's reduction must not depend on whether the kernels happen to be cached.
@@ -173,7 +164,7 @@ class PythonPhase:
         search.ids.clear()
         search.states.clear()
         self.discovered = result.counts.states
-        learned["hand-over"] = self.growth, self.reduce, self.discovered
+        learned["hand-over"] = self.reduce, self.discovered
         return None
 
     def try_reduction(
@@ -225,10 +216,6 @@ class PythonPhase:
             is_untried = self.reduce and len(search.states) <= COMPILE_THRESHOLD
             search.on_milestone = trial if is_untried else handover
 
-    def diagnose(self) -> str:
-        """Describe the part of the state that keeps taking new values."""
-        return self.growth if self.search is None else fastest_growing(self.search)
-
     def conclude(
         self, result: Exploration, observe: Callable[[Progress], None] | None
     ) -> Exploration:
@@ -239,15 +226,4 @@ class PythonPhase:
         if "postponed" in self.learned and is_too_large(result, max_states):
             self.search = None  # free its states
             result = finish_reduced(MemoizedSearch(self.model, *self.limits), result, observe)
-        return with_diagnosis(result, self.growth)
-
-
-def with_diagnosis(result: Exploration, growth: str) -> Exploration:
-    """Return the result with a "did not finish" message, if it ended early for no stated reason.
-
-    `growth` describes the part of the state that keeps taking new values, or is empty.
-    """
-    if result.complete or result.failed or result.stopped:
         return result
-    hint = growth and f": if the model is unbounded, add constraint=; {growth}"
-    return replace(result, stopped=f"the search did not finish{hint}")

@@ -114,7 +114,7 @@ class JobChecker(ABC):
         system = self.load(job)
         if job.seed is None:
             options = EngineOptions(self.limits.max_states, reduce=self.reduce)
-            result = check_system(system, options=options)
+            result = check_system(system, options=options, diagnoses=False)
         else:
             result = search_system(system, self.limits.sampling(job.seed))
         # The engine has caught Ctrl-C. Raise it again, so that no partial result is stored.

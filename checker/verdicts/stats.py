@@ -9,6 +9,7 @@ from typing import Any
 from roamcheck.checker.options import SamplingOptions
 from roamcheck.checker.text import plural
 
+from .diagnosis import Diagnosis
 from .failures import NO_EXCEPTION
 from .verdict import SYMMETRY, Exploration, Growth
 
@@ -35,6 +36,7 @@ class Stats:
     unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
     growth: Growth | None = field(default=None, repr=False)
     notes: tuple[str, ...] = field(default=(), repr=False)  # further lines of the summary
+    diagnosis: Diagnosis | None = field(default=None, repr=False)  # if a limit stopped a network
 
     @classmethod
     def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
@@ -119,6 +121,8 @@ class Stats:
                 f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
                 " verdict; shorter traces may exist (--no-reduction explores every state)"
             )
+        if self.diagnosis is not None:
+            lines += self.diagnosis.lines()
         if self.unfair_cycles:
             lines.append(
                 f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
@@ -151,4 +155,5 @@ class Stats:
             "reductions": list(self.reductions),
             "collision_bound": self.collision_bound,
             "transitions_by_action": dict(self.transitions_by_action),
+            "diagnosis": self.diagnosis and self.diagnosis.to_json(),
         }

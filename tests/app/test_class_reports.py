@@ -227,23 +227,6 @@ def test_explorer_shows_each_exception_and_searches_past_them(model):
         explorer.find(Execution(), "store.__class__")
 
 
-class Hoarder(Node):
-    def __init__(self):
-        self.flag, self.seen = False, {}
-
-    def actions(self):
-        return ["add"]
-
-    def act(self, action):
-        self.flag = not self.flag
-        self.seen[len(self.seen)] = True
-
-
-def test_growth_diagnosis_names_a_growing_container():
-    stopped = check(Network({"a": Hoarder()}), max_states=20).stats.stopped
-    assert "attribute seen of a has had" in stopped
-
-
 def test_path_prefixes_skip_punctuation_in_keys():
     assert prefixes("a['].'][E.X].b") == ["a", "a['].']", "a['].'][E.X]", "a['].'][E.X].b"]
 

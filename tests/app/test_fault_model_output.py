@@ -3,31 +3,15 @@
 import json
 import subprocess
 import sys
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-from roamcheck import Network, check, search, simulate
+from roamcheck import check, search, simulate
 from support.commands import roamcheck
 from support.fault_traces import pair
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "classes"
-
-
-@dataclass(frozen=True)
-class Beacon:
-    def timers(self):
-        return {"beat": 1}
-
-    def timeout(self, _):
-        return self, [("b", "beat")]
-
-
-@dataclass(frozen=True)
-class Sink:
-    def receive(self, sender, message):
-        return self
 
 
 def few(b):
@@ -60,11 +44,6 @@ def test_capacity_is_named_only_if_it_was_exceeded():
 def test_unknown_verdict_names_the_capacity():
     reason = check(pair(capacity=1, always=[few]))["few"].reason
     assert reason == "no initial state is inside the bounds: capacity=1 (exceeded on a→b)"
-
-
-def test_note_about_a_growing_channel_suggests_capacity_and_latency():
-    note = check(Network({"a": Beacon(), "b": Sink()}), max_states=20).stats.stopped
-    assert all(word in note for word in ("a→b", "capacity=", "latency="))
 
 
 @pytest.mark.integration

@@ -77,7 +77,7 @@ REACHES = {
         ("first", "reduce", "workers", "fingerprint_bits", "max_memory", "debug"), ENGINE
     ),
     **dict.fromkeys(SPARK, SPARK_ENGINE),
-    ("progress", "check"): ENGINE,
+    ("progress", "check"): "roamcheck.app.api.check_system",
     ("progress", "search"): SAMPLER,
     "checkpoint": ENGINE,
     "strict": "roamcheck.checker.check.Check",

@@ -218,6 +218,7 @@ def test_documented_scenarios_are_valid(tmp_path):
         ("docs/guides/tests.md", "", 5, 0),
         ("docs/guides/timers.md", "", 1, 0),
         ("docs/guides/recipes.md", "", 3, 0),
+        ("docs/guides/large.md", "", 1, 0),
         ("docs/reference/class-nodes.md", "", 1, 0),
     ],
 )

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from roamcheck.checker.engines.auto import with_diagnosis
 from roamcheck.checker.engines.compiled.cycles.termination import Cycles, no_cycles
 from roamcheck.checker.engines.compiled.engine import collision_bound
 from roamcheck.checker.engines.compiled.storage.manifest import CheckpointError
@@ -164,12 +163,9 @@ def run_search(
         if isinstance(error, RebuildModel):
             search.manifest.discard()  # its step indices belong to the old model
         raise
-    result = make_exploration(
+    return make_exploration(
         search, cycles, complete=complete, interrupted=interrupted, stopped=stopped
     )
-    # For a user's network, add "did not finish" if it ended early for no stated reason. The empty
-    # string says that no growing part of the state is known.
-    return result if search.model.declares_quiescence else with_diagnosis(result, "")
 
 
 def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:

@@ -56,6 +56,7 @@ def test_search_continues_when_a_branch_limit_grows(order, losses, max_states, m
     monkeypatch.setattr(MemoizedSearch, "run", lambda *args: runs.append(args[0]) or run(*args))
     result = check(network, max_states=max_states)
     expected = check(network, engine="reference", max_states=max_states)
+    runs = [search for search in runs if search.model.properties]  # not those of the diagnosis
     assert len(runs) > len(set(runs)) == 1
     for count in ("states", "transitions", "depth", "unfired"):
         assert getattr(result.stats, count) == getattr(expected.stats, count)

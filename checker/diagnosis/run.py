@@ -1,0 +1,140 @@
+"""Run the diagnosis for a check: once if the search takes long, and when it stops at a limit."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from time import monotonic
+
+from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.loading.networks import NetworkSystem
+from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.result import Result
+from roamcheck.checker.system import ModelBuilder
+from roamcheck.checker.text import escape_controls, wrap_words
+from roamcheck.checker.verdicts.diagnosis import Diagnosis, limit_text
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.nodes.errors import RoamcheckError
+
+from .cycles import Budget, CycleSearch
+from .sizes import CountingBuilder, count_states, factors
+
+LOG = logging.getLogger("roamcheck")
+SECONDS_BEFORE_NOTE = 10
+NOTE_WIDTH = 80
+UNFINISHED = "the search did not finish"
+# The effort is the number of states in one count; sample runs get half as many steps. It follows
+# the size of the search, so that a small limit still gives a quick result.
+EFFORT_PER_STATE = 5
+MIN_EFFORT = 2_000
+MAX_EFFORT = 20_000
+NOTE_EFFORT = 4_000  # less, because the search may yet finish
+MIN_SAMPLE_STEPS = 4_000
+
+
+def diagnose(system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT) -> Diagnosis:
+    """Return why the search of `system` goes on after `searched` states."""
+    effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
+    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS))
+    # Merging dict orders is sound only once it is verified, so the sample runs do without.
+    exact = replace(system, merges_dicts=False)
+    try:
+        cycle, runs = exact.with_model(
+            lambda model: CycleSearch(model, system.network, budget).run()
+        )
+        if cycle is not None:
+            return Diagnosis(cycle)
+        builder = CountingBuilder(system)
+        whole = count_states(builder, effort)
+        return Diagnosis(
+            states=whole.states if whole.is_complete else None,
+            runs=runs,
+            factors=tuple(factors(builder, whole, searched, effort)),
+        )
+    except (RoamcheckError, MemoryError):  # in states that the search may never have reached
+        return Diagnosis()
+
+
+@dataclass
+class Diagnostician:
+    """Diagnoses the searches of one check. Only a network can be infinite, so only it is."""
+
+    builder: ModelBuilder
+    options: EngineOptions
+
+    def watching(
+        self, observe: Callable[[Progress], None] | None
+    ) -> Callable[[Progress], None] | None:
+        """Return a progress callback that also logs the diagnosis if the search takes long."""
+        if not isinstance(self.builder.system, NetworkSystem):
+            return observe
+        return with_note(observe, self.note)
+
+    def note(self, progress: Progress) -> str:
+        assert isinstance(self.builder.system, NetworkSystem)
+        diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT)
+        limit = self.state_limit()
+        lines = ["no limit on states is set" if limit is None else f"it will stop at {limit}"]
+        for line in map(escape_controls, diagnosis.lines()):
+            lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
+        return "\n".join(lines)
+
+    def state_limit(self) -> str | None:
+        limit = self.options.max_states
+        is_default = limit == self.builder.system.default_max_states
+        return None if limit is None else limit_text(limit, is_default)
+
+    def explained(self, result: Result) -> Result:
+        """Return the result with its diagnosis, if a limit stopped the search."""
+        system = self.builder.system
+        if not isinstance(system, NetworkSystem) or result.stats.complete:
+            return result
+        why = self.why_stopped(result)
+        stats = result.stats
+        if stats.stopped is None and (why or stats.interrupted):
+            stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
+        try:
+            if why is not None:
+                stats = replace(stats, diagnosis=diagnose(system, stats.states))
+        except KeyboardInterrupt:
+            stats = replace(stats, interrupted=True)
+        return replace(result, stats=stats)
+
+    def why_stopped(self, result: Result) -> str | None:
+        """Name the limit that stopped the search. None if something else ended it."""
+        stats = result.stats
+        options = self.options
+        if stats.interrupted:
+            return None
+        if options.first and result.exit_code is ExitCode.VIOLATED:
+            return None
+        if stats.stopped is not None:
+            is_memory = OUT_OF_MEMORY in stats.stopped or "--max-memory" in stats.stopped
+            return stats.stopped if is_memory else None
+        if options.max_states is not None and stats.states >= options.max_states:
+            return f"it reached {self.state_limit()} (--max-states)"
+        if options.max_depth is not None and stats.depth >= options.max_depth:
+            return f"it reached the limit of depth {options.max_depth:,} (--max-depth)"
+        return None
+
+
+def with_note(
+    observe: Callable[[Progress], None] | None, note: Callable[[Progress], str]
+) -> Callable[[Progress], None]:
+    """Return a progress callback that also logs a note once, if the search takes long."""
+    deadline: float | None = monotonic() + SECONDS_BEFORE_NOTE
+
+    def callback(progress: Progress) -> None:
+        nonlocal deadline
+        if deadline is not None and progress.compiled is not None:  # compiling is not searching
+            deadline = monotonic() + SECONDS_BEFORE_NOTE
+        is_half_done = progress.expected is not None and progress.expected < 2 * progress.states
+        if deadline is not None and monotonic() > deadline and not is_half_done:
+            deadline = None
+            LOG.warning("note: still searching: %s", note(progress))
+        if observe is not None:
+            observe(progress)
+
+    return callback

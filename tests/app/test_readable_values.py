@@ -196,3 +196,18 @@ def test_wide_value_gets_a_line_for_each_item():
         "  c=[1, 2]",
         ")",
     ]
+
+
+def test_frozen_node_whose_repr_raises_still_gets_its_counterexample():
+    @dataclass(frozen=True)
+    class Frozen:
+        last: int | None = None
+
+        def receive(self, sender, message):
+            return Frozen(message)
+
+        def __repr__(self):
+            raise ValueError
+
+    trace = counterexample(Network({"a": Frozen()}, moves=[Inject("a", 1)], always=[empty]))
+    assert trace.conclusion()[1].strip() == "a = Frozen(last=1)"

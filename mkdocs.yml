@@ -20,7 +20,7 @@ nav:
   - roamcheck: README.md
   - Installation: docs/install.md
   - Tutorial: docs/tutorial.md
-  - Guides:
+  - Your protocol:
       - Writing a model: docs/your-protocol.md
       - Timers and bounds: docs/guides/timers.md
       - Choosing a fault model: docs/guides/faults.md
@@ -31,10 +31,9 @@ nav:
       - Traces: docs/guides/traces.md
       - Simulation: docs/guides/simulate.md
       - Running nodes: docs/guides/run.md
-      - Brokers for applications: docs/guides/brokers.md
-      - Vary an algorithm: docs/guides/variants.md
       - Large state spaces: docs/guides/large.md
       - Sweeps: docs/guides/sweeps.md
+      - One search on Spark: docs/guides/one-scenario-on-spark.md
   - Reference:
       - Glossary: docs/reference/glossary.md
       - Network semantics: docs/reference/networks.md
@@ -44,17 +43,22 @@ nav:
       - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md
       - Files: docs/reference/files.md
+      - Wire protocol: docs/reference/wire.md
       - Limits: docs/reference/limits.md
       - Performance: docs/performance.md
       - Compatibility: docs/reference/compatibility.md
   - Bundled protocols:
       - Papers: docs/reference/papers.md
       - Scenarios: docs/guides/scenarios.md
+      - Scenarios in other commands: docs/guides/scenario-tools.md
+      - Vary an algorithm: docs/guides/variants.md
+      - Comparing protocols: docs/guides/scenario-sweeps.md
+      - Radio evaluation: docs/guides/radio.md
+      - Brokers for applications: docs/guides/brokers.md
       - Scenario semantics: docs/semantics.md
       - Readings: docs/reference/readings.md
       - Verdicts: docs/reference/verdicts.md
       - Proofs: docs/guides/proofs.md
-      - One search on Spark: docs/guides/one-scenario-on-spark.md
   - Findings:
       - Summary: FINDINGS.md
       - Published protocols: docs/findings/protocols.md

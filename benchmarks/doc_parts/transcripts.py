@@ -16,6 +16,10 @@ from support.commands import roamcheck
 
 from .tables import ROOT
 
+# An option's first line, then the more deeply indented rest of its description.
+HELP_OPTION = re.compile(r"^  (-h|--[\w-]+)(?:\n|[ ,].*\n)(?:   .*\n)*", re.MULTILINE)
+EMPTY_HELP_GROUP = re.compile(r"^\S.*:\n\n", re.MULTILINE)
+
 
 def run(*arguments: str, cwd: str = ".") -> str:
     """Run roamcheck and return its standard output. Exit if there is none."""
@@ -70,16 +74,39 @@ def executed_lines(replay_output: str) -> set[str]:
 
 
 def command_help() -> str:
-    """Return a section with the help text of each command and subcommand."""
+    """Return a section with the help text of each command and subcommand.
+
+    An option that several commands describe in the same words is shown only for the first.
+    """
     context = click.Context(commands)
     sections = []
+    first_shown: dict[str, str] = {}
     for name in commands.list_commands(context):
         command = commands.get_command(context, name)
         subcommands = sorted(command.commands) if isinstance(command, click.Group) else []
         for path in [[name], *([name, subcommand] for subcommand in subcommands)]:
             heading = f"{'#' * (len(path) + 1)} {' '.join(path)}"
-            sections.append(f"{heading}\n\n```text\n{run(*path, '--help')}\n```")
+            body = help_without_repeats(" ".join(path), run(*path, "--help"), first_shown)
+            sections.append(f"{heading}\n\n{body}")
     return "\n\n".join(sections)
+
+
+def help_without_repeats(command: str, text: str, first_shown: dict[str, str]) -> str:
+    """Return a help text in which the options of earlier commands are only linked.
+
+    `first_shown` maps each option's description to the command that shows it, and is extended.
+    """
+    links = []
+    for option in HELP_OPTION.finditer(text):
+        name = option[1]
+        owner = first_shown.setdefault("".join(option[0].split()), command)
+        if owner == command:
+            continue
+        text = text.replace(option[0], "", 1)
+        if name != "-h":
+            links.append(f"[`{name}`](#{owner.replace(' ', '-')})")
+    block = f"```text\n{EMPTY_HELP_GROUP.sub('', text)}\n```"
+    return f"{block}\n\nAlso: {', '.join(links)}." if links else block
 
 
 def source_file(path: str) -> str:

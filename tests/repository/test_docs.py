@@ -215,7 +215,8 @@ def test_documented_scenarios_are_valid(tmp_path):
     [
         ("README.md", "from classes.phone import call\n\n\n", 0, 1),
         ("docs/tutorial.md", "", 1, 0),
-        ("docs/guides/tests.md", "", 5, 0),
+        ("docs/guides/tests.md", "", 3, 0),
+        ("docs/guides/scenario-tools.md", "", 2, 0),
         ("docs/guides/timers.md", "", 1, 0),
         ("docs/guides/recipes.md", "", 3, 0),
         ("docs/guides/large.md", "", 1, 0),

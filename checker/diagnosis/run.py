@@ -76,6 +76,8 @@ class Diagnostician:
         assert isinstance(self.builder.system, NetworkSystem)
         diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT)
         limit = self.state_limit()
+        if limit is None:
+            diagnosis = replace(diagnosis, limit="max_memory")
         lines = ["no limit on states is set" if limit is None else f"it will stop at {limit}"]
         for line in map(escape_controls, diagnosis.lines()):
             lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
@@ -97,10 +99,21 @@ class Diagnostician:
             stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
         try:
             if why is not None:
-                stats = replace(stats, diagnosis=diagnose(system, stats.states))
+                diagnosis = diagnose(system, stats.states)
+                stats = replace(stats, diagnosis=replace(diagnosis, limit=self.limit_of(result)))
         except KeyboardInterrupt:
             stats = replace(stats, interrupted=True)
         return replace(result, stats=stats)
+
+    def limit_of(self, result: Result) -> str:
+        """Return the option to raise, for a search that a limit has stopped."""
+        if result.stats.stopped is not None:
+            return "max_memory"
+        return "max_states" if self.is_at_state_limit(result) else "max_depth"
+
+    def is_at_state_limit(self, result: Result) -> bool:
+        limit = self.options.max_states
+        return limit is not None and result.stats.states >= limit
 
     def why_stopped(self, result: Result) -> str | None:
         """Name the limit that stopped the search. None if something else ended it."""
@@ -113,7 +126,7 @@ class Diagnostician:
         if stats.stopped is not None:
             is_memory = OUT_OF_MEMORY in stats.stopped or "--max-memory" in stats.stopped
             return stats.stopped if is_memory else None
-        if options.max_states is not None and stats.states >= options.max_states:
+        if self.is_at_state_limit(result):
             return f"it reached {self.state_limit()} (--max-states)"
         if options.max_depth is not None and stats.depth >= options.max_depth:
             return f"it reached the limit of depth {options.max_depth:,} (--max-depth)"

@@ -9,6 +9,7 @@ from typing import Any
 
 from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.loading.network_builder import NetworkBuilder
@@ -136,7 +137,8 @@ def clock_factor(search: MemoizedSearch) -> Factor | None:
     if tick is None:
         return None
     untimed = [identity(without_clocks(value)) for value in search.values]
-    distinct = {tuple(map(untimed.__getitem__, row)) for row in search.states}
+    rows: list[Row] = search.states
+    distinct = {tuple(map(untimed.__getitem__, row)) for row in rows}
     timers = [
         (latest, f"{name!r} of {spec.name}")
         for spec, ids in zip(search.model.layout.slots, search.value_ids, strict=True)

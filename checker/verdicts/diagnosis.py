@@ -6,7 +6,6 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 MAX_STEPS_SHOWN = 10
-LIMIT_NAMES = "--max-states (max_states in Python)"
 
 
 def limit_text(max_states: int, is_default: bool) -> str:
@@ -25,7 +24,7 @@ class GrowingCycle:
     is_endless: bool  # proved: each round leaves all else as it was, so another can follow
     advice: str
 
-    def lines(self) -> list[str]:
+    def lines(self, option: str) -> list[str]:
         if self.is_endless:
             claim = f"The {self.part} keeps growing, so the model is infinite."
         else:
@@ -36,9 +35,9 @@ class GrowingCycle:
             steps.append(f"and {hidden} more")
         advice = self.advice
         if not self.is_endless:
-            advice += f" If it has a higher bound already, lower that or raise {LIMIT_NAMES}."
+            advice += f" If it has a higher bound already, lower that or raise {option}."
         else:
-            advice += f" Raising {LIMIT_NAMES} cannot end the search."
+            advice += f" Raising {option} cannot end the search."
         return [claim, f"Each round of this cycle {effect}:", *(f"    {s}" for s in steps), advice]
 
 
@@ -83,6 +82,7 @@ class Diagnosis:
     states: int | None = None  # of the whole model, if it was small enough to count
     runs: int = 0  # sample executions, if all of them ran out of new values; otherwise 0
     factors: tuple[Factor, ...] = ()  # the largest first
+    limit: str = "max_states"  # the option that stops the search
 
     @property
     def kind(self) -> str:
@@ -95,15 +95,18 @@ class Diagnosis:
 
     def lines(self) -> list[str]:
         """Return paragraphs for the user. The steps of a cycle are indented."""
+        option = f"--{self.limit.replace('_', '-')} ({self.limit} in Python)"
         if self.cycle is not None:
-            return self.cycle.lines()
+            return self.cycle.lines(option)
         if self.states is not None:
             claim = f"The model is finite: it has {self.states:,} states."
         elif self.runs:
             claim = f"The model looks finite: all {self.runs} sample runs stopped growing."
         else:
             claim = "The model may be infinite or just large: sample runs did not tell which."
-        advice = f"Raise {LIMIT_NAMES}, or make the model smaller."
+        advice = f"Raise {option}, or make the model smaller."
+        if self.limit == "max_memory":
+            advice = f"States beyond {option} go to disk. To save time, make the model smaller."
         return [claim, *(factor.line() for factor in self.factors), advice]
 
     def to_json(self) -> dict[str, Any]:

@@ -258,7 +258,7 @@ def test_each_limit_is_named():
     assert "limit of 20 states (--max-states)" in check(beacon(), max_states=20).stats.stopped
     stats = check(beacon(), max_depth=3).stats
     assert "depth 3 (--max-depth)" in stats.stopped
-    assert stats.diagnosis.kind == "infinite"
+    assert "Raising --max-depth" in stats.diagnosis.lines()[-1]
 
 
 def is_silent(net):

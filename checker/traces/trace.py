@@ -18,7 +18,7 @@ from typing import Any, Protocol
 from roamcheck.checker.html import html_table
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.text import escape_controls
-from roamcheck.checker.verdicts.failures import INDENT, summarize, user_frames
+from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.text import stable_str
@@ -238,6 +238,10 @@ class Trace:
                 )
             elif names and text.replace(" ", "_") == self.property:  # the text would add nothing
                 text = f"it is false{for_nodes(names)}"
+            elif not (
+                self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION
+            ):
+                text = f"expected: {text}"  # alone, the condition would read as a success
         return Violation(text, values)
 
     def readable_values(self, violation: Violation) -> tuple[tuple[str, str], ...]:

@@ -46,7 +46,7 @@ def test_piped_output_has_no_trailing_spaces(command, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("returned", "details"), [(False, "the phone is silent;"), ("it rang", "it rang;")]
+    ("returned", "details"), [(False, "expected: the phone is silent;"), ("it rang", "it rang;")]
 )
 def test_verdict_table_describes_why_a_property_is_violated(returned, details):
     def silent(phone):

@@ -249,7 +249,8 @@ class NodePresenter(Presenter):
             ]
             return [*node_lines(value.node), links, *timers, *([] if value.up else ["crashed"])]
         if isinstance(value, NetworkBudget):
-            budgets = [f"{name}={getattr(value, name)}" for name in BUDGETS]
+            left = value.at_most, value.losses, value.duplicates, value.early
+            budgets = [f"{name}={count}" for name, count in zip(BUDGETS, left, strict=True)]
             return [
                 f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"
             ]

@@ -23,7 +23,7 @@ def has_heartbeats(scenario: str) -> bool:
 
 
 def property_label(name: str) -> str:
-    """Format a property's name, with a footnote mark if the papers do not promise it."""
+    """Format a property's name, with a footnote mark if it is not required."""
     return f"`{name}`" if PROPERTIES[name].required else f"`{name}` ¹"
 
 
@@ -101,29 +101,35 @@ def readings_table() -> str:
     return table(["reading", "question", "printed", "amended", "other values", "source"], rows)
 
 
-def sweep_table(readings: str) -> str:
+def sweep_table() -> str:
     """Count the stored sweep's violating scenarios by property, protocol and radio."""
     sweep = load_results("sweep_table")
     counts = {
-        (row["protocol"], row["property"], row["radio"]): row
+        (row["protocol"], row["property"], row["radio"], row["readings"]): row
         for row in sweep["rows"]
-        if row["readings"] == readings and row["asked"]
+        if row["asked"]
     }
 
     def format_count(row: Record | None) -> str:
         if row is None:
             return "–"
-        parts = [f"{row[key]} {key}" for key in ("violated", "undecided") if row[key]]
-        return ", ".join(parts) or "holds"
+        if row["undecided"]:
+            return f"{row['violated']} ({row['undecided']})"
+        return str(row["violated"] or "holds")
+
+    def cell(protocol: str, prop: str, radio: str) -> str:
+        printed = format_count(counts.get((protocol, prop, radio, "printed")))
+        amended = format_count(counts.get((protocol, prop, radio, "amended")))
+        return printed if printed == amended else f"{printed} → {amended}"
 
     tables = []
     for radio in sweep["radios"]:
-        totals = [counts[protocol, "well-formed", radio]["asked"] for protocol in PROTOCOLS]
-        rows = [[f"*{cell}*" for cell in ("scenarios", *totals)]]
+        totals = [counts[name, "well-formed", radio, "printed"]["asked"] for name in PROTOCOLS]
+        rows = [[f"*{total}*" for total in ("scenarios", *totals)]]
         for prop in PROPERTIES:
-            cells = [counts.get((protocol, prop, radio)) for protocol in PROTOCOLS]
-            if any(cells):
-                rows.append([property_label(prop), *map(format_count, cells)])
+            cells = [cell(protocol, prop, radio) for protocol in PROTOCOLS]
+            if set(cells) != {"–"}:
+                rows.append([property_label(prop), *cells])
         tables.append(table([f"`--radio {radio}`", *code(PROTOCOLS)], rows))
     return "\n\n".join(tables)
 

@@ -130,7 +130,7 @@ def command_blocks() -> Iterator[tuple[str, list[str]]]:
 
 BLOCKS = dict(command_blocks())
 SLOW_PREFIXES = (  # commands that take more than a few seconds
-    "roamcheck check peers-d --no-reduction",
+    "roamcheck check examples/paxos.py --",
     "roamcheck prove m",
     "roamcheck search hunt-child-above-parent",
 )

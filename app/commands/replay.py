@@ -19,10 +19,10 @@ from roamcheck.checker.loading import loader
 from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.system import System
 from roamcheck.checker.traces import export
-from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.recording import Recording
 from roamcheck.checker.traces.schedule import replay_schedule
 from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.traces.wording.display import display_violation
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable

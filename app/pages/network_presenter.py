@@ -7,19 +7,19 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import SlotChange, diff_values
-from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.traces.fault_text import (
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.traces.wording.changes import SlotChange, diff_values
+from roamcheck.checker.traces.wording.display import display_violation
+from roamcheck.checker.traces.wording.fault_text import (
     connection_changes,
     is_one_way,
     timer_changes,
     timer_deadlines,
 )
-from roamcheck.checker.traces.histories import history_slots, note_changes
-from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.readable import readable
-from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.traces.wording.histories import history_slots, note_changes
+from roamcheck.checker.traces.wording.readable import readable
 from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, State

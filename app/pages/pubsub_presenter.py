@@ -18,8 +18,8 @@ from roamcheck.checker.pubsub.presenter.changes import format_history
 from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.changes import SlotChange
 from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.traces.wording.changes import SlotChange
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay

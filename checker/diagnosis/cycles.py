@@ -22,9 +22,9 @@ from typing import Any
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.traces.elapsed import is_tick
-from roamcheck.checker.traces.presenter import NodePresenter
 from roamcheck.checker.traces.replay import execute_step
 from roamcheck.checker.traces.trace import TraceStep
+from roamcheck.checker.traces.wording.presenter import NodePresenter
 from roamcheck.checker.verdicts.diagnosis import GrowingCycle
 from roamcheck.model.interface import Disabled, Model, Slot, State, fire
 from roamcheck.model.network import ALL, Network

@@ -15,8 +15,8 @@ from itertools import pairwise
 from typing import Any
 
 from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.paths import prefixes
 from roamcheck.checker.traces.trace import live_node
+from roamcheck.checker.traces.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.interface import NodeState

@@ -14,8 +14,8 @@ from roamcheck.checker.logs.alternatives import alternative_keywords
 from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.system import Deployment, json_digest
 from roamcheck.checker.traces import network_format
-from roamcheck.checker.traces.presenter import NodePresenter
 from roamcheck.checker.traces.trace import Trace, TraceFiles
+from roamcheck.checker.traces.wording.presenter import NodePresenter
 from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.model import formats
 from roamcheck.model.compiler.budget import FaultBudget, key_label

@@ -19,10 +19,10 @@ from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
 from . import fates
 from .fates import CUT_OFF, DELIVERED, DROPPED, FATE_TEXTS, HELD, RETURNED
-from .fault_text import connection_suffix
-from .paths import prefixes
 from .published import message_kind
 from .trace import Presenter, Trace, TraceStep
+from .wording.fault_text import connection_suffix
+from .wording.paths import prefixes
 
 ACTOR_ARGUMENTS = (
     "subscriber",

@@ -17,11 +17,11 @@ from roamcheck.nodes.values.identity import identity
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
-from .display import display_violation
 from .elapsed import is_tick, tick_seconds
 from .recording import RecordedStep, Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep, with_times
 from .violations import ReferenceSpace, find_violations, is_recurrent
+from .wording.display import display_violation
 
 MAX_STEPS_LISTED = 8
 

@@ -28,16 +28,16 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
-from .changes import SlotChange, display_value
-from .display import display_violation
 from .elapsed import is_tick, tick_seconds
 from .fates import TrackedMessage
-from .histories import call_table, history_slots, without_histories
 from .links import LinkSlots
-from .paths import excerpt
 from .published import message_data, message_kind
-from .readable import fold, readable
 from .violations import culprits
+from .wording.changes import SlotChange, display_value
+from .wording.display import display_violation
+from .wording.histories import call_table, history_slots, without_histories
+from .wording.paths import excerpt
+from .wording.readable import fold, readable
 
 # Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
 CYCLE_FAILURES = {

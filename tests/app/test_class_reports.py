@@ -11,8 +11,8 @@ from roamcheck.app.pages.condition import ConditionError
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker import check as pipeline
 from roamcheck.checker.traces import export
-from roamcheck.checker.traces.paths import diff_paths, prefixes
 from roamcheck.checker.traces.replay import Execution, build_trace, path_in
+from roamcheck.checker.traces.wording.paths import diff_paths, prefixes
 from support.class_nodes import Program
 from support.commands import roamcheck as command
 

@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from roamcheck.checker.traces.display import display_violation
 from roamcheck.checker.traces.fates import DELIVERED, DROPPED, LOST, RETURNED, TrackedMessage
 from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.traces.wording.display import display_violation
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.spec.messages import describe
 from roamcheck.spec.state import Broker

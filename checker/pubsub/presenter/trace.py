@@ -12,7 +12,6 @@ from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
 from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
-from roamcheck.checker.traces.changes import SlotChange
 from roamcheck.checker.traces.export import itf_value
 from roamcheck.checker.traces.fates import (
     DELIVERED,
@@ -22,6 +21,7 @@ from roamcheck.checker.traces.fates import (
     track_messages,
 )
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.traces.wording.changes import SlotChange
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.encoding import MAPS

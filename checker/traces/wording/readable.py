@@ -18,6 +18,7 @@ from typing import Any
 from weakref import WeakSet
 
 from roamcheck.checker.text import escape_controls
+from roamcheck.checker.traces.published import message_kind, message_text
 from roamcheck.model.compiler.text import ADDRESS
 from roamcheck.nodes.values.class_layout import class_layout
 from roamcheck.nodes.values.forms import LINK, MAPPING, OBJECT, Form, Record, Term
@@ -28,7 +29,6 @@ from roamcheck.nodes.values.text import FormPrinter, is_link, is_record
 from roamcheck.nodes.values.thawing import thaw
 
 from .paths import prefixes
-from .published import message_kind, message_text
 
 MAX_REPR_SECONDS = 0.5
 MAX_TEXT = 4_000  # characters of one value

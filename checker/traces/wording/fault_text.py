@@ -5,6 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from roamcheck.checker.traces.elapsed import format_seconds, tick_seconds
+from roamcheck.checker.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends, queue_changes
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.dialling import Request
 from roamcheck.model.compiler.durations import format_microseconds
@@ -13,10 +17,6 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
 
 from .changes import SlotChange, diff_multiset
-from .elapsed import format_seconds, tick_seconds
-from .fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends, queue_changes
-from .links import LinkSlots
-from .trace import TraceStep
 
 DIAL_VERBS = {
     "link_down": "closes its link to",

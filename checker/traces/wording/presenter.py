@@ -9,6 +9,10 @@ from io import StringIO
 from typing import Any
 
 from roamcheck.checker.text import escape_controls
+from roamcheck.checker.traces import fates
+from roamcheck.checker.traces.elapsed import is_tick
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.channels import payload
@@ -22,13 +26,10 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.identity import index_of, is_same
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
-from . import fates, fault_text
+from . import fault_text
 from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display_value
-from .elapsed import is_tick
 from .histories import history_slots, note_changes
-from .links import LinkSlots
 from .readable import fold, node_attributes, readable
-from .trace import Presenter, Trace, TraceStep
 
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (

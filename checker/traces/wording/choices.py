@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from roamcheck.checker.traces import fates
+from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.classes.calls import NodeFailure
 from roamcheck.model.classes.choices import Choice, choices_before_failure, choices_between
 from roamcheck.model.classes.merging import MergedSnapshot
@@ -12,12 +15,9 @@ from roamcheck.model.compiler.channels import payload
 from roamcheck.nodes.class_node import has_handler
 from roamcheck.nodes.outcomes import HandlerCall
 
-from . import fates
 from .changes import SlotChange
-from .links import LinkSlots
 from .paths import excerpt
 from .readable import ReadablePrinter
-from .trace import Trace, TraceStep
 
 MAX_OPTIONS = 6  # that are listed
 

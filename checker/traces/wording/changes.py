@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, fields, is_dataclass
 from typing import Any
 
+from roamcheck.checker.traces.published import message_kind, message_text
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.text import stable_repr, stable_str
 from roamcheck.model.interface import Value
@@ -16,7 +17,6 @@ from roamcheck.nodes.values.snapshot import Snapshot
 from .display import display_change
 from .object_diff import diff_objects
 from .paths import diff_paths
-from .published import message_kind, message_text
 from .readable import readable
 
 

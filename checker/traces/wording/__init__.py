@@ -1,0 +1,1 @@
+"""How a trace reads: its steps, the changes that they make, and their values."""

@@ -105,7 +105,8 @@ def replay_command(
         report.warn(f"error: {printable(path)}: does not replay: {error}")
         if change := loader.protocol_change(system, recording):
             report.warn(f"note: {change}")
-        if "--steps-only" not in str(error):
+        is_users_code = system.trace_files.required_target is not None
+        if is_users_code and "--steps-only" not in str(error):
             report.warn("note: --steps-only runs the same schedule against changed code")
         sys.exit(ExitCode.DISAGREES)
     for warning in trace.warnings:

@@ -392,7 +392,6 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
 @pytest.mark.parametrize(
     "line",
     [
-        "prove MODEL",
         "prove --filters MODEL",
         "scenarios show MODEL",
         "scenarios validate MODEL",
@@ -401,6 +400,10 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
 )
 def test_features_for_toml_scenarios_refuse_a_python_model(stored, line):
     assert_refused(run(stored, "network", line), "applies only to")
+
+
+def test_prove_refuses_a_python_model_that_is_no_variant(stored):
+    assert_refused(run(stored, "network", "prove MODEL"), "has no variant")
 
 
 @pytest.mark.parametrize(

@@ -104,7 +104,7 @@ def test_traces_saved_by_each_command_replay(kind, world, line):
     for trace in traces:
         replayed = replay(kind, trace)
         assert (replayed.returncode, replayed.stderr) == (0, "")
-        assert f"world {world}" in replayed.stdout
+        assert ("world ideal" in replayed.stdout) == (world == "ideal")
 
 
 @pytest.mark.parametrize(

@@ -6,12 +6,14 @@ from collections.abc import Iterator
 
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.text import plural
+from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
 
 NOTICES: dict[str | None, str] = {
     "together": "both ends detect a disconnect at once",
     "apart": "each end detects a disconnect separately",
+    BROKERS_APART: "only brokers detect a disconnect separately",
 }
 IN_FLIGHT: dict[str | None, str] = {
     "returned": "events on a failed link return {when}",

@@ -49,3 +49,18 @@ class HandlerError(Exception):
 
 class RebuildModel(Exception):
     """Internal: the compiled network needs more steps. `System.with_model` rebuilds and retries."""
+
+
+class Interruption(BaseException):
+    """Internal: stops user code from outside. `except Exception` in that code lets it pass."""
+
+
+def pass_interruption(error: BaseException) -> None:
+    """Raise `error` again if it came from outside the user code in which it was caught.
+
+    Anything else is that code's own failure, even if it is no `Exception`, like `CancelledError`.
+    """
+    # pytest ends a test with such errors, also from the signal handler of pytest-timeout.
+    is_test_outcome = any(kind.__module__ == "_pytest.outcomes" for kind in type(error).__mro__)
+    if is_test_outcome or isinstance(error, KeyboardInterrupt | Interruption):
+        raise error

@@ -13,7 +13,7 @@ from inspect import getattr_static, signature
 from types import FunctionType
 from typing import Any, Final
 
-from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
+from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError, pass_interruption
 from .guards.mutation import MutationGuard
 from .outcomes import HandlerCall, Outcome, format_outcomes, parse_outcomes
 from .recording import traced
@@ -236,7 +236,8 @@ def call_handler(
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
     try:
         return parse_outcomes(traced(handler, *arguments), node, where)
-    except (Exception, SystemExit) as error:
+    except BaseException as error:
+        pass_interruption(error)
         raise handler_error(where, handler, arguments, error) from error
 
 

@@ -45,6 +45,7 @@ from roamcheck.nodes.errors import (
     RebuildModel,
     RoamcheckError,
     UsageError,
+    pass_interruption,
 )
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.values.snapshot import Snapshot
@@ -118,7 +119,8 @@ class NetworkBuilder(ModelBuilder):
                         self.learn(reason)
             except (RoamcheckError, MemoryError):
                 raise
-            except (Exception, SystemExit) as error:  # in a property or a move
+            except BaseException as error:  # in a property or a move
+                pass_interruption(error)
                 raise UserCodeError(format_error(error)) from error
             finally:
                 self.discard_model()

@@ -31,7 +31,7 @@ from roamcheck.nodes.analysis.origins import (
     is_user_path,
     top_level,
 )
-from roamcheck.nodes.errors import ModelError, RoamcheckError
+from roamcheck.nodes.errors import ModelError, RoamcheckError, pass_interruption
 
 FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
 NEVER_HIDDEN = {"roamcheck", "__main__", "__mp_main__"}
@@ -230,7 +230,8 @@ def model_errors(target: object) -> Iterator[None]:
         raise ModelError(
             f'{target} exits when it is imported; move that code under `if __name__ == "__main__":`'
         ) from error
-    except Exception as error:
+    except BaseException as error:
+        pass_interruption(error)
         raise ModelError(format_error(error)) from error
 
 

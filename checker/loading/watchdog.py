@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from traceback import walk_stack
 from types import FrameType
 
-from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.errors import Interruption, ModelError, UsageError
 
 LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
@@ -36,7 +36,7 @@ EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "impo
 WAKE_SIGNAL: int | None = getattr(signal, "SIGURG", None)
 
 
-class CallTimeout(BaseException):
+class CallTimeout(Interruption):
     """Raised inside the stuck call. It is not an `Exception`, so retry loops let it pass."""
 
     message = ""

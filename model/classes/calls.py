@@ -25,7 +25,7 @@ from roamcheck.nodes.class_node import (
     run_handler,
     run_query,
 )
-from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
@@ -192,7 +192,8 @@ class ScriptedCall(Effects):
             raise
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
-        except (Exception, SystemExit) as error:
+        except BaseException as error:
+            pass_interruption(error)
             clear_frames(error.__traceback__)  # they would keep the live node alive
             raise NodeFailure(call, error) from error
         return True if is_new else result  # a constructor cannot defer

@@ -19,7 +19,7 @@ from roamcheck.nodes.class_node import (
     run_handler,
     run_query,
 )
-from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.freezing import Form, freeze
@@ -205,5 +205,6 @@ def reporting_failures(call: HandlerCall) -> Iterator[None]:
         yield
     except (ModelError, MemoryError):
         raise
-    except (Exception, SystemExit) as error:
+    except BaseException as error:
+        pass_interruption(error)
         raise HandlerError(call, error) from error

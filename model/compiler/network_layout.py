@@ -27,7 +27,7 @@ from roamcheck.model.network import (
     Restart,
     Walk,
 )
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.errors import ModelError, pass_interruption
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
@@ -394,7 +394,8 @@ class NetworkLayout(NodeLayout):
         try:
             # `with_clocks()` drops the countdowns, so that more states share a cached result.
             timers = self.timers_of(state.with_clocks()) if has_timers else {}
-        except (Exception, SystemExit) as error:
+        except BaseException as error:
+            pass_interruption(error)
             where = f"{type(state.node).__name__}.timers()"
             raise handler_error(where, state.node.timers, (), error) from error
         if not isinstance(timers, Mapping) or not all(isinstance(name, str) for name in timers):
@@ -410,7 +411,8 @@ class NetworkLayout(NodeLayout):
         """Return what the node's `actions()` lists; nothing if it is down or has no `act`."""
         try:
             return self.actions_of(state) if state.up and method_of(state.node, "act") else ()
-        except (Exception, SystemExit) as error:
+        except BaseException as error:
+            pass_interruption(error)
             where = f"{type(state.node).__name__}.actions()"
             raise handler_error(where, state.node.actions, (), error) from error
 

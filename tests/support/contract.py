@@ -6,6 +6,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
+from roamcheck.nodes.errors import Interruption
+
 FOLDER = Path(__file__).parents[1] / "contract" / "models"
 MODELS = {"scenario": FOLDER / "tiny.toml", "network": FOLDER / "tiny.py"}
 MUTANT = "tr19-1-l14-no-match"
@@ -24,7 +26,7 @@ VOLATILE = re.compile(
 )
 
 
-class Intercepted(BaseException):
+class Intercepted(Interruption):
     """Ends a call at the intercepted function."""
 
 

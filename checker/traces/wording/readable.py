@@ -20,6 +20,7 @@ from weakref import WeakSet
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.published import message_kind, message_text
 from roamcheck.model.compiler.text import ADDRESS
+from roamcheck.nodes.errors import Interruption
 from roamcheck.nodes.values.class_layout import class_layout
 from roamcheck.nodes.values.forms import LINK, MAPPING, OBJECT, Form, Record, Term
 from roamcheck.nodes.values.identity import SCALARS
@@ -43,7 +44,7 @@ PUNCTUATION = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|[][(){}]|, """)
 SLOW_CLASSES: WeakSet[type] = WeakSet()
 
 
-class TooSlow(BaseException):
+class TooSlow(Interruption):
     """Interrupts a user's `__repr__`, even one that catches Exception."""
 
 

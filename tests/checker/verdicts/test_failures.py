@@ -1,5 +1,6 @@
 """An exception in a handler is a counterexample; misuse of the interface is an error."""
 
+import asyncio
 import builtins
 import sys
 from dataclasses import dataclass, replace
@@ -11,6 +12,7 @@ from roamcheck import (
     LinkDown,
     ModelError,
     Network,
+    Node,
     ReplayMismatch,
     Restart,
     Tell,
@@ -152,3 +154,40 @@ def test_failed_assert_in_a_property_is_its_violation():
 def test_property_that_raises_or_returns_none_is_a_model_error(function, prop, message):
     with pytest.raises(ModelError, match=message):
         function(replace(network(""), always=[prop]))
+
+
+class Cancelled(Node):
+    def receive(self, sender, message):
+        raise asyncio.CancelledError
+
+
+@dataclass(frozen=True)
+class FrozenCancelled:
+    def receive(self, sender, message):
+        raise asyncio.CancelledError
+
+
+@pytest.mark.parametrize("function", [check, search, simulate])
+@pytest.mark.parametrize("node", [Cancelled, FrozenCancelled])
+def test_a_base_exception_in_a_handler_is_a_counterexample(function, node):
+    result = function(Network({"a": node()}, moves=[Tell("a", "go")]))
+    assert result.exit_code == 1
+    assert "no_exception" in str(result)
+
+
+def test_a_base_exception_in_a_property_is_a_model_error():
+    def cancelled(a):
+        raise asyncio.CancelledError
+
+    with pytest.raises(ModelError, match="CancelledError"):
+        check(replace(network(""), always=[cancelled]))
+
+
+def test_a_test_outcome_in_a_handler_ends_the_test():
+    @dataclass(frozen=True)
+    class TimedOut:
+        def receive(self, sender, message):
+            raise pytest.fail.Exception("timeout")
+
+    with pytest.raises(pytest.fail.Exception, match="timeout"):
+        check(Network({"a": TimedOut()}, moves=[Tell("a", "go")]))

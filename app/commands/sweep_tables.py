@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from roamcheck.app import report
+from roamcheck.checker.loading.assumptions import in_words
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.report import overview
 from roamcheck.checker.sweeps.report.overview import Counts, Row
@@ -204,15 +205,16 @@ def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
     "fault_model" is a list of phrases, or None if it is unknown.
     """
     known = [row for row in combinations if row["fault_model"] is not None]
-    counts = Counter(phrase for row in known for phrase in row["fault_model"])
+    worded = [[*in_words(row["fault_model"])] for row in known]
+    counts = Counter(phrase for phrases in worded for phrase in phrases)
     common = [phrase for phrase, count in counts.items() if count == len(known)]
     if common:
-        print_text(f"fault model: {'; '.join(common)}")
+        print_text(f"assumes: {'; '.join(common)}")
     if len(common) < len(counts):
-        others = ("; ".join(p for p in row["fault_model"] if p not in common) for row in known)
+        others = ("; ".join(p for p in phrases if p not in common) for phrases in worded)
         rows = [[*text_cells(row, names), text] for row, text in zip(known, others, strict=True)]
         print_section(
-            "fault model by combination", [*names, "also assumes" if common else "assumes"], rows
+            "assumptions by combination", [*names, "also assumes" if common else "assumes"], rows
         )
 
 

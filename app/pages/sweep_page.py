@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 
 from roamcheck.checker.html import escape
+from roamcheck.checker.loading.assumptions import in_words
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.report import overview
 from roamcheck.checker.sweeps.report.overview import Counts, Row
@@ -182,10 +183,10 @@ def combinations(summary: Row) -> str:
         return ""
     properties, rows = overview.combination_table(summary, VISIBLE_ROWS)
     cells = (
-        [overview.combination_name(row), *verdicts, "; ".join(row["fault_model"] or ())]
+        [overview.combination_name(row), *verdicts, "; ".join(in_words(row["fault_model"] or ()))]
         for row, verdicts in rows
     )
-    return text_table(["parameters", "states", *properties, "fault model"], cells)
+    return text_table(["parameters", "states", *properties, "assumes"], cells)
 
 
 def errors(summary: Row) -> str:

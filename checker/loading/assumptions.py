@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most
@@ -10,6 +11,13 @@ from roamcheck.model.compiler.faults.registry import assumed_faults
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.handlers import has_method
+
+STORED_CHANNELS = re.compile(r"order=(\w+), losses=(.+), duplicates=(.+), early=(\w+)")
+STORED_NOUNS = (
+    ("lost message", "lost messages"),
+    ("duplicate", "duplicates"),
+    ("early timeout", "early timeouts"),
+)
 
 
 def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
@@ -26,6 +34,21 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
         yield early if net.early_timeouts else "peer timers never fire early"
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
+
+
+def in_words(fault_model: Iterable[str]) -> Iterator[str]:
+    """Yield the phrases of a stored fault model, with words in place of its list of keywords."""
+    for phrase in fault_model:
+        match = STORED_CHANNELS.fullmatch(phrase)
+        if match is None:
+            yield phrase
+            continue
+        order, *budgets = match.groups()
+        yield "FIFO links" if order == "fifo" else "links that may reorder"
+        # A budget that is given by link has phrases of its own.
+        for budget, nouns in zip(budgets, STORED_NOUNS, strict=True):
+            if budget.isdecimal() or budget == "ALL":
+                yield at_most(ALL if budget == "ALL" else int(budget), *nouns)
 
 
 def link_assumptions(net: Network) -> Iterator[str]:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, search, simulate
+from roamcheck.app.commands.sweep_tables import print_fault_models
 from support.commands import roamcheck
 from support.fault_traces import pair
 
@@ -67,3 +68,13 @@ def test_sweep_states_fault_models_and_its_traces_replay_in_a_new_process(
     command = [sys.executable, "-m", "roamcheck", "replay", summary["causes"][0]["trace"]]
     replayed = subprocess.run([*command, "--model", model], capture_output=True, check=True)
     assert b"assumes: " in replayed.stdout
+
+
+def test_a_sweep_states_its_stored_assumptions_in_words(capsys):
+    stored = "order=fifo, losses={}, duplicates={{'a→b': 1, 'c': 2}}, early=0"
+    rows = [{"label": f"n={n}", "fault_model": [stored.format(n)]} for n in (1, "ALL")]
+    print_fault_models(rows, ["label"])
+    printed = capsys.readouterr().out
+    assert printed.startswith("assumes: FIFO links; no early timeouts\n")
+    assert "at most 1 lost message" in printed
+    assert "any number of lost messages" in printed

@@ -180,7 +180,7 @@ class NetworkSystem(BuildableNetwork):
 
     @property
     def presenter(self) -> NodePresenter:
-        return NodePresenter(self.network.describe, self.imports)
+        return NodePresenter(self.network.describe, self.imports, network=self.network)
 
     @property
     def trace_files(self) -> TraceFiles:

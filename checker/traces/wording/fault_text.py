@@ -178,15 +178,11 @@ def format_queued(item: Any, show: Callable[[Any], str]) -> str:
 
 
 def format_fault_slot(label: str, value: Any) -> str | None:
-    """Format a fault's budget or flag; None for any other slot."""
+    """Format the budget of partitions, or a fault's flag; None for any other slot."""
     kind = label.partition(" ")[0]
-    if kind in ("(crashes)", "(partitions)", "(disconnects)"):
-        # A budget has one counter or a tuple of them. Partitions have the counter, then the causes
-        # of the current partitions.
-        budgets = value if isinstance(value, tuple) else [value]
-        if kind == "(partitions)":
-            budgets = value[:1]
-        return f"remaining: {', '.join(map(str, budgets)).replace('inf', 'ALL')}"
+    if kind == "(partitions)":
+        # The counter is followed by the causes of the current partitions.
+        return f"remaining: {value[0]}".replace("inf", "ALL")
     # What remains are the flags of one direction, labelled "live a→b" or "blocked a→b".
     if "→" not in label or isinstance(value, tuple):
         return None

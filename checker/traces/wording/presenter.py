@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from io import StringIO
 from typing import Any
 
@@ -14,12 +14,13 @@ from roamcheck.checker.traces.elapsed import is_tick
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.verdicts.failures import INDENT, summarize
-from roamcheck.model.compiler.budget import NetworkBudget
+from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.timers import FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
+from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
@@ -77,6 +78,7 @@ class NodePresenter(Presenter):
     describe: Callable[[Any], object] | None = None  # the user's text for a message
     imports: Callable[[], AbstractContextManager[object]] = nullcontext  # to call user code in
     is_stored: bool = False  # whether to use the wording of JSON, which cannot change
+    network: Network | None = field(default=None, compare=False)  # names the keys of budgets
 
     def show(self, value: Any) -> str:
         if self.is_stored:
@@ -251,15 +253,28 @@ class NodePresenter(Presenter):
             return [*node_lines(value.node), links, *timers, *([] if value.up else ["crashed"])]
         if isinstance(value, NetworkBudget):
             left = value.at_most, value.losses, value.duplicates, value.early
-            budgets = [f"{name}={count}" for name, count in zip(BUDGETS, left, strict=True)]
-            return [
-                f"remaining: moves={len(value.moves)}, {', '.join(budgets).replace('inf', 'ALL')}"
-            ]
+            budgets = (
+                f"{name}={self.budget_text(name, count)}"
+                for name, count in zip(BUDGETS, left, strict=True)
+            )
+            return [f"remaining: moves={len(value.moves)}, {', '.join(budgets)}"]
         if type(value) is tuple:
             return [fault_text.format_queued(item, self.format_message) for item in value]
         return [self.show(value)]
 
+    def budget_text(self, name: str, left: Any) -> str:
+        """Format what is left of a budget: a number, or one for each key, as in "{a→b: 1}"."""
+        counts = [str(n).replace("inf", "ALL") for n in (left if type(left) is tuple else [left])]
+        if type(left) is tuple and self.network is not None:
+            budget = FaultBudget(self.network, name)
+            if budget.is_keyed:
+                pairs = zip(budget.limits, counts, strict=True)
+                return "{" + ", ".join(f"{key_label(name, key)}: {n}" for key, n in pairs) + "}"
+        return ", ".join(counts)
+
     def labelled_slot_lines(self, label: str, value: Value) -> list[str]:
+        if label in ("(crashes)", "(disconnects)") and not isinstance(value, NodeState):
+            return [f"remaining: {self.budget_text(label.strip('()'), value)}"]
         text = None if isinstance(value, NodeState) else fault_text.format_fault_slot(label, value)
         return self.slot_lines(value) if text is None else [text]
 

@@ -303,3 +303,15 @@ def test_an_override_replaces_the_whole_budget(own, override, status):
 def test_keys_that_allow_nothing_assume_what_no_budget_does():
     nothing = {name: {RADIO: 0} for name in ("losses", "duplicates", "disconnects")}
     assert load(downlink(**nothing)).heading() == load(downlink()).heading()
+
+
+def test_a_state_shows_what_is_left_of_each_key():
+    keyed = {"losses": {WIRE: 1, "phone": ALL}, "crashes": {RADIO: 1}, "disconnects": {RADIO: 2}}
+    net = downlink(**keyed, eventually_always=[], always=[delivered])
+    trace = check(net, first=True)["delivered"].trace
+    slots = zip(trace.model.layout.slots, trace.vectors[0], strict=True)
+    show = trace.system.presenter.labelled_slot_lines
+    text = "\n".join(line for slot, value in slots for line in show(slot.name, value))
+    assert "losses={gateway→ap: 1, phone: ALL}, duplicates=0" in text
+    assert "remaining: {ap,phone: 1}" in text
+    assert "remaining: {ap,phone: 2}" in text

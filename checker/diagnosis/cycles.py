@@ -14,9 +14,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from itertools import cycle, groupby, pairwise
 from random import Random
+from time import thread_time
 from typing import Any
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
@@ -46,6 +47,8 @@ STEPS_PER_SIZE_TEST = 4  # measuring is slow
 ROUNDS_PER_SIZE_TEST = 32
 SIZE_PER_STEP = 1_000  # a state of this size costs one more step
 STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
+# A handler may get much slower as its node grows, as a `History` with many abandoned calls does.
+MAX_CPU_SECONDS = 10
 
 
 class OutOfSteps(Exception):
@@ -57,10 +60,13 @@ class Budget:
     """The steps that remain. It outlives a rebuild of the model."""
 
     steps: int
+    deadline: float = field(default_factory=lambda: thread_time() + MAX_CPU_SECONDS)
 
     def spend(self, steps: int) -> None:
         check_interrupt()
         self.steps -= steps
+        if thread_time() >= self.deadline:
+            self.steps = min(self.steps, -1)
         if self.steps < 0:
             raise OutOfSteps
 
@@ -269,8 +275,8 @@ class CycleSearch:
         part: GrownPart | None = candidate.part
         if not candidate.is_endless:
             # This has its own allowance, so that the sample runs cannot leave it without steps.
-            allowance = Budget(max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps)))
-            granted = allowance.steps
+            granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
+            allowance = replace(self.budget, steps=granted)
             try:
                 goes_on = self.pump(candidate.steps, states, MAX_ROUNDS, allowance)
             except OutOfSteps:

@@ -307,3 +307,12 @@ def test_note_about_a_long_search_leaves_that_search_alone(monkeypatch, caplog):
     assert "Each round of this cycle adds 1 Loud" in note
     assert max(map(len, note.splitlines())) <= 80
     assert (result.stats.states, SHOWN) == (20, [])
+
+
+def test_the_search_for_a_cycle_gives_up_when_its_time_is_spent(monkeypatch):
+    system = load(Network({"a": Counter()}))
+    assert run.diagnose(system, searched=10).cycle is not None
+    monkeypatch.setattr(cycles, "MAX_CPU_SECONDS", 0)
+    diagnosis = run.diagnose(system, searched=10)
+    assert diagnosis.cycle is None
+    assert not diagnosis.runs  # it must not claim that the model looks finite

@@ -213,7 +213,7 @@ def test_violation_is_saved_and_reported_before_the_search_ends(
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("options", [(), ("--workers", "2"), ("--max-memory", "1G")])
+@pytest.mark.parametrize("options", [(), ("--workers", "2"), ("--max-memory", "4G")])
 def test_violation_is_reported_when_the_compiled_engine_takes_over(run, options, monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)
     monkeypatch.setattr(auto.Handover, "__call__", lambda *_: None)

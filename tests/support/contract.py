@@ -41,7 +41,11 @@ def observe(call, until=None):
     """
     with TemporaryDirectory() as folder, chdir(folder):
         try:
-            with patch(until, intercept) if until else nullcontext():
+            # An interception cannot be seen in a forked process.
+            with (
+                patch(until, intercept) if until else nullcontext(),
+                patch("roamcheck.checker.sweeps.isolation.CAN_FORK", not until),
+            ):
                 result = call()
         except Intercepted as arguments:
             return VOLATILE.sub("", str(arguments))

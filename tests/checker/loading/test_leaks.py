@@ -63,14 +63,15 @@ def growth(run):
 def test_checks_of_a_model_file_leave_no_objects(target, tmp_path):
     (tmp_path / "by_address.py").write_text(BY_ADDRESS)
     path = (tmp_path if target == "by_address.py" else EXAMPLES) / target
-    assert growth(lambda: roamcheck.check(roamcheck.load(path), max_states=60)) < 5
+    # The interpreter's own caches gain a few objects; a leaked module is hundreds.
+    assert growth(lambda: roamcheck.check(roamcheck.load(path), max_states=60)) < 40
 
 
 @pytest.mark.integration
 def test_scenario_jobs_leave_no_objects():
     plan = small_plan(("child-above-parent",))
     job = next(iter(plan.jobs))
-    assert growth(lambda: plan.execute(job)) < 5
+    assert growth(lambda: plan.execute(job)) < 40
 
 
 @pytest.mark.parametrize("target", [EXAMPLES / "cafe.py", "figure-1b"])

@@ -82,7 +82,7 @@ def test_violation_of_a_random_search_counts_and_undecided_is_no_fix(tmp_path):
     cells = {text.get_text() for text in plot_verdicts(heat_map(summary)).axes[0].texts}
     assert cells == {"violated", "undecided", "not applicable"}
     stdout, page = page_of(folder, tmp_path)
-    assert max(map(len, stdout.splitlines())) <= 80
+    assert all(len(line) <= 80 or str(tmp_path) in line for line in stdout.splitlines())
     assert 'class="holds"' not in page
 
 

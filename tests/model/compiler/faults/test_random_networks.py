@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import ALL, check
 from roamcheck.checker.engines import auto
-from roamcheck.checker.engines.compiled import engine
+from roamcheck.checker.engines.memoized.partial_order import trial
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
 from support.oracle.generator import keyed_network, random_network, with_class_nodes
@@ -66,8 +66,9 @@ def test_keyed_budgets_agree_with_the_oracle(first, options):
 
 @pytest.mark.integration
 def test_reduction_keeps_the_safety_verdicts(monkeypatch):
-    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0)
-    monkeypatch.setattr(engine, "is_reduction_worthwhile", lambda _: True)
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
+    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
+    monkeypatch.setattr(trial, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
     reducible = {"latency": None, "capacity": ALL, "at_last": (), "leads_to": (), "rests": False}
     reduced = 0
     for seed in range(100):
@@ -77,7 +78,7 @@ def test_reduction_keeps_the_safety_verdicts(monkeypatch):
             graph = explore(network, max_states=200)
         except TooLarge:
             continue
-        result = check(network, max_memory=2**32)
+        result = check(network)
         assert {name: result[name].status for name in result} == graph.verdicts(), f"seed {seed}"
         reduced += bool(result.stats.reductions)
     assert reduced >= 5

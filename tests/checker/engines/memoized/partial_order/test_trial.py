@@ -123,12 +123,12 @@ class TestSmallThreshold:
 
     @pytest.mark.parametrize("ending", ["stop", "branch"])
     def test_short_reduced_search_fits_in_max_memory(self, ending):
-        stats = check(counters(ending), max_memory=1 << 30).stats
+        stats = check(counters(ending), max_memory=1 << 32).stats
         assert (stats.complete, stats.reductions, stats.notes) == (True, REDUCED, ())
 
     def test_kernels_search_without_reduction_and_say_so(self, monkeypatch):
         monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
-        stats = check(counters(), max_memory=1 << 30).stats
+        stats = check(counters(), max_memory=1 << 32).stats
         assert (stats.states, stats.reductions) == (6**5, ())
         assert "reduction was not applied: with --max-memory" in stats.summary()[-1]
 

@@ -62,6 +62,7 @@ def with_ordered_publications(scenario: Scenario) -> Scenario:
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("family", "states", "transitions"),
     [

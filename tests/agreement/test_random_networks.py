@@ -66,6 +66,7 @@ def test_equivalent_ways_to_write_a_node_give_the_same_verdicts(seed, style):
     assert verdicts(seed, STYLES[style]) == verdicts(seed)
 
 
+@pytest.mark.integration
 @seeds(fast=1, total=12)
 @pytest.mark.parametrize("order", ["fifo", "any"])
 @pytest.mark.parametrize("fault", ["losses", "duplicates"])

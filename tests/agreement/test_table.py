@@ -191,6 +191,7 @@ def test_reductions_keep_the_quiescent_states_and_every_verdict(monkeypatch, key
             assert not (is_quiescent_only and prop in longer), (key, prop)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("key", sorted(EXPECTED))
 def test_independent_implementation_has_the_same_verdicts_and_no_shorter_trace(key):
     result = check(load_row(f"ideal {key}"))

@@ -460,6 +460,7 @@ def test_interrupt_prints_partial_results_and_skips_remaining_targets(signum, tm
     assert record["properties"]["well-formed"]["verdict"] == "holds-within"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "args",
     [

@@ -118,7 +118,7 @@ def test_search_stops_at_the_default_memory_limit(options, monkeypatch):
 def test_search_stops_when_data_that_cannot_spill_to_disk_exceeds_max_memory(reduce, monkeypatch):
     sizes = iter(range(100 << 20, 1 << 40, 50 << 20))
     monkeypatch.setattr(memory, "resident", lambda: next(sizes))
-    stats = roamcheck.check(counter(), max_memory=1 << 32, max_states=100, reduce=reduce).stats
+    stats = roamcheck.check(counter(), max_memory=1 << 30, max_states=100, reduce=reduce).stats
     assert not stats.complete
     assert 1 < stats.states < 100
     assert "--max-memory 1024M is used up" in stats.stopped

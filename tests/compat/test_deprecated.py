@@ -96,6 +96,7 @@ def test_deprecated_without_partial_order_flag_explores_every_state():
     assert "deprecated" in checked.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
 def test_search_generate_flag_saves_a_violating_scenario(strategy, tmp_path):
     options = ["--brokers=3", "--subscribers=1", "--budget=1", "--examples=20", "--json=-"]
@@ -156,6 +157,7 @@ def adder(limit):
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("engine", ["tabled", "reference", "search"])
 def test_deprecated_fixture_method_still_checks_a_low_level_model(roamcheck, engine):
     with pytest.deprecated_call():

@@ -362,6 +362,7 @@ def test_cli_option_test_cases_cover_every_command():
     assert {*map(command_of, FORMS)} == {*top, *nested}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("form", "name", "param"), [*cases()])
 def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"

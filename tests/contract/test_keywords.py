@@ -117,6 +117,7 @@ def assert_applied_or_refused(function, call, kind, name, error):
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("function", "name"),
     [

@@ -127,6 +127,7 @@ def test_trace_does_not_replay_after_the_model_is_repaired(stored, kind):
     assert roamcheck("replay", stored("trace", kind), "--model", model).returncode == 4
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "line",
     [

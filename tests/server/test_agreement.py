@@ -118,6 +118,7 @@ def test_log_validation_backtracks_over_an_unlogged_nondeterministic_choice(tmp_
     assert validate(tmp_path, Network({"a": Coin(), "reader": Reader()}, moves=[Tell("a", 1)])).ok
 
 
+@pytest.mark.integration
 def test_values_sent_over_tcp_arrive_with_their_exact_types(tmp_path):
     @dataclass(frozen=True)
     class Doubled:

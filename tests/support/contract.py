@@ -45,6 +45,7 @@ def observe(call, until=None):
             with (
                 patch(until, intercept) if until else nullcontext(),
                 patch("roamcheck.checker.sweeps.isolation.CAN_FORK", not until),
+                patch("roamcheck.checker.sweeps.networks.CAN_FORK", not until),
             ):
                 result = call()
         except Intercepted as arguments:

@@ -49,6 +49,7 @@ def test_set_flag_overrides_a_model_parameter_and_is_listed_in_json(tmp_path: Pa
     assert output["properties"]["agree"]["verdict"] == "holds"
 
 
+@pytest.mark.integration
 def test_sweep_checks_each_combination_once_and_resumes_a_truncated_file(tmp_path: Path) -> None:
     args = ("sweep", str(EXAMPLES / "lossy_link.py"), "--set", "losses=0..2", "--out", "grid")
     full_args = (*args, "--set", "bit=True,False", "--master", "none", "--json", "-")

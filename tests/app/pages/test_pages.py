@@ -308,6 +308,7 @@ def server(tmp_path: Path) -> Iterator[subprocess.Popen[str]]:
         process.kill()
 
 
+@pytest.mark.integration
 def test_explore_serves_only_localhost_until_interrupted(
     server: subprocess.Popen[str], tmp_path: Path
 ) -> None:

@@ -65,6 +65,7 @@ CASES = [
 SLOW_CASE = CASES[1]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("scenario", "text"),
     [pytest.param(*case, marks=pytest.mark.slow if case == SLOW_CASE else ()) for case in CASES],

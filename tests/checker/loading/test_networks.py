@@ -59,6 +59,7 @@ NETWORKS = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
 @pytest.mark.parametrize("name", NETWORKS)
 def test_random_search_finds_the_same_violations_as_exhaustive_check(name, strategy, tmp_path):

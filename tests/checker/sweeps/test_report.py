@@ -34,6 +34,7 @@ def scenarios(tmp_path_factory):
     return sweep_into(tmp_path_factory.mktemp("scenarios"), small_plan()).path
 
 
+@pytest.mark.integration
 def test_network_verdicts_include_what_only_a_random_search_found(network):
     summary = report_json(network)
     verdicts = {

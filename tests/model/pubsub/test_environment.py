@@ -344,6 +344,7 @@ def states_and_violations(scenario: str, links: str, readings: str) -> tuple[int
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("readings", ["printed", "amended"])
 @pytest.mark.parametrize("scenario", AGREE)
 def test_synchronous_client_links_keep_the_verdicts_and_add_no_states(scenario, readings):

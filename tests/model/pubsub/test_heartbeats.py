@@ -390,6 +390,7 @@ after = ["publish-e1"]
 """
 
 
+@pytest.mark.integration
 def test_unscripted_crash_finds_the_same_violation_as_a_scripted_one() -> None:
     scripted = load_scenario("forgetful-broker")
     moves = tuple(replace(move, after=()) for move in scripted.moves if move.do != "crash")

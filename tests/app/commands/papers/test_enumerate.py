@@ -326,6 +326,7 @@ def test_commands_need_a_target_or_the_enumerate_flag_but_not_both(
     assert "--enumerate" in err
 
 
+@pytest.mark.integration
 def test_interrupted_enumeration_reports_partial_results(tmp_path: Path) -> None:
     args = ("check", "--enumerate", "--brokers", "4", "--moves", "2", "--yes", "--json", "-")
     process = subprocess.Popen(

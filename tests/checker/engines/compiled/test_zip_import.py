@@ -6,6 +6,8 @@ import sys
 import zipfile
 from pathlib import Path
 
+import pytest
+
 import roamcheck
 from roamcheck.checker.engines.compiled.kernels.jit import cache_folder
 
@@ -24,6 +26,7 @@ print(json.dumps([roamcheck.__file__, states, len(source("alg6_bmig")), str(cach
 """
 
 
+@pytest.mark.integration
 def test_compiled_engine_runs_from_a_zip_archive(tmp_path: Path) -> None:
     package, zipped = Path(roamcheck.__file__).parent, tmp_path / "roamcheck.zip"
     with zipfile.ZipFile(zipped, "w") as archive:

@@ -197,6 +197,7 @@ def test_hypothesis_draws_the_same_scenarios_for_the_same_seed() -> None:
 # ---- result rows ---------------------------------------------------------------------------------
 
 
+@pytest.mark.integration
 def test_sweep_result_rows_match_individual_model_checks(folder: LocalStore) -> None:
     jobs = {job.number: job for job in small_plan().jobs}
     seen = Counter[str]()
@@ -225,6 +226,7 @@ def test_sweep_result_rows_match_individual_model_checks(folder: LocalStore) -> 
     assert seen.keys() == {"holds", "violated", "not-applicable"}
 
 
+@pytest.mark.integration
 def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
     folder: LocalStore,
 ) -> None:
@@ -244,6 +246,7 @@ def test_sweep_jobs_over_the_state_limit_get_one_random_search_per_seed(
     assert all(explored[number]["states"] >= LIMITS.max_states for number in unfinished)
 
 
+@pytest.mark.integration
 def test_sweep_stores_a_replayable_trace_for_each_violation(folder: LocalStore) -> None:
     tables = stable_rows(folder)
     expected = Counter(
@@ -381,6 +384,7 @@ def test_sweep_command_runs_and_resumes_without_spark(tmp_path: Path, cli: RunCl
     assert "its results are not reused" in stderr
 
 
+@pytest.mark.integration
 def test_sweep_accepts_enumerated_and_generated_scenarios(cli: RunCli, tmp_path: Path) -> None:
     limits = (
         "--max-states",
@@ -466,6 +470,7 @@ def test_sweep_reports_bad_input_in_one_line(
     assert errors.count("\n") == 1, errors
 
 
+@pytest.mark.integration
 def test_corrupt_sweep_result_file_is_reported_and_recomputed_once_deleted(
     tmp_path: Path, cli: RunCli
 ) -> None:

@@ -63,6 +63,7 @@ def spill_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MemoryManager, "movable_budget", property(lambda _: 0))
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("spill_everything")
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
 def test_spilling_to_disk_does_not_change_the_search_result(options: dict[str, Any]) -> None:
@@ -133,6 +134,7 @@ def explore_with_resumes(
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
 def test_resumed_search_matches_uninterrupted_search(
     options: dict[str, Any], tmp_path: Path

@@ -16,7 +16,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-SOURCES := $(shell find nodes spec model checker simulator server app \( -name '*.py' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
+SOURCES := $(shell find native nodes spec model checker simulator server app \( -name '*.py' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
 ONE_AT_A_TIME := $(shell command -v flock >/dev/null 2>&1 && echo flock $(VENV)/lock)
 PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable

@@ -18,13 +18,14 @@ import pytest
 ROOT = Path(__file__).parents[2]
 # The other packages that each package may import.
 LAYERS: dict[str, set[str]] = {
-    "nodes": set(),
+    "native": set(),
+    "nodes": {"native"},
     "spec": {"nodes"},
-    "model": {"spec", "nodes"},
-    "checker": {"model", "spec", "nodes"},
+    "model": {"spec", "nodes", "native"},
+    "checker": {"model", "spec", "nodes", "native"},
     "simulator": {"model", "spec", "nodes"},
     "server": {"model", "spec", "nodes"},
-    "app": {"checker", "simulator", "server", "model", "spec", "nodes"},
+    "app": {"checker", "simulator", "server", "model", "spec", "nodes", "native"},
 }
 
 IO_MODULES = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}

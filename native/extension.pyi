@@ -1,0 +1,1 @@
+"""The types of extension.pyx and the files that it includes."""

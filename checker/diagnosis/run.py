@@ -141,8 +141,6 @@ def with_note(
 
     def callback(progress: Progress) -> None:
         nonlocal deadline
-        if deadline is not None and progress.compiled is not None:  # compiling is not searching
-            deadline = monotonic() + SECONDS_BEFORE_NOTE
         is_half_done = progress.expected is not None and progress.expected < 2 * progress.states
         if deadline is not None and monotonic() > deadline and not is_half_done:
             deadline = None

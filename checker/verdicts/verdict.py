@@ -263,7 +263,7 @@ class Progress:
     values: int = 0  # distinct slot values, if the engine interns them
     answers: int = 0  # entries in the memo table
     expected: int | None = None  # estimated total states, extrapolated from the BFS levels
-    compiled: int | None = None  # while the search waits for the compiler: functions finished
+    compiled: int | None = None  # always None; callbacks written for 0.2.0 may read it
 
 
 class StepFailed(Exception):

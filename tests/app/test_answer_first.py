@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck import ALL, Network, Node, check, search
 from roamcheck.app.commands.results import Reporter
-from roamcheck.checker.engines import auto, reference
+from roamcheck.checker.engines import auto, handover, reference
 from roamcheck.checker.explorer.sampling import sampler
 from roamcheck.checker.traces import early
 from roamcheck.checker.verdicts import findings
@@ -216,7 +216,7 @@ def test_violation_is_saved_and_reported_before_the_search_ends(
 @pytest.mark.parametrize("options", [(), ("--workers", "2"), ("--max-memory", "4G")])
 def test_violation_is_reported_when_the_compiled_engine_takes_over(run, options, monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 20)
-    monkeypatch.setattr(auto.Handover, "__call__", lambda *_: None)
+    monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0)
     process = run("check", "--no-reduction", *options)
     assert process.stderr.count("small: violated after") == 1
     assert "all 169 states explored" in process.stdout

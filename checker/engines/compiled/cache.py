@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import tempfile
-from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from roamcheck.checker.storage.sources import digest
 
 KERNELS = f"{__package__}.kernels"
 COMPLETION_PREFIX = "complete-"
-LOST_TIME_FILE = "lost-milliseconds"
 
 
 @cache
@@ -34,24 +32,3 @@ def cache_folder() -> Path | None:
     except (OSError, RuntimeError):  # RuntimeError: no home directory
         pass
     return None
-
-
-def seems_complete() -> bool:
-    """Return whether all kernels have been compiled, though perhaps for another platform."""
-    folder = cache_folder()
-    return folder is not None and any(folder.glob(f"{COMPLETION_PREFIX}*"))
-
-
-def lost_seconds() -> float:
-    """Return the estimated time that earlier searches have lost for want of compiled kernels."""
-    if (folder := cache_folder()) is not None:
-        with suppress(OSError, ValueError, OverflowError):
-            return max(0, int((folder / LOST_TIME_FILE).read_bytes())) / 1000
-    return 0
-
-
-def add_lost_seconds(seconds: float) -> None:
-    """Add to the stored time that searches have lost for want of compiled kernels."""
-    if seconds > 0 and (folder := cache_folder()) is not None:
-        with suppress(OSError):
-            (folder / LOST_TIME_FILE).write_text(f"{1000 * (lost_seconds() + seconds):.0f}")

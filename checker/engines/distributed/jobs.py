@@ -21,7 +21,6 @@ from .tasks import (
     LevelJob,
     Report,
     expand,
-    load_distributed_kernels,
     merge,
     probe_folder,
     scan,
@@ -51,7 +50,6 @@ class SparkCluster:
         self.partitions = partitions or task_slots(session)
         # Called periodically while a job runs; set by `watch`.
         self._observe: Callable[[], None] = lambda: None
-        load_distributed_kernels()  # compile once, so that local executors hit the cache
         self.shuffle_keys = run_with_progress(session, self._find_shuffle_keys)
         warm_up = partial(warm_up_executor, package_versions())
         run_with_progress(

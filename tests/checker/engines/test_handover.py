@@ -10,8 +10,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import ALL, Network, check
-from roamcheck.checker.engines import auto, handover
-from roamcheck.checker.engines.compiled import cache
+from roamcheck.checker.engines import handover
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from support.toys import TwoPhase, counter
 
@@ -64,63 +63,28 @@ def test_search_continues_when_a_branch_limit_grows(order, losses, max_states, m
         assert result.properties[name].verdict == prop.verdict
 
 
-@pytest.fixture
-def folder(tmp_path, monkeypatch):
-    """Return an empty kernel cache, with the costs scaled down to toy models."""
-    monkeypatch.setattr(cache, "cache_folder", lambda: tmp_path)
-    monkeypatch.setattr(handover, "LOAD_SECONDS", 0.001)
-    return tmp_path
-
-
-def hands_over(model, **options):
+def states_at_hand_over(model):
+    """Return the number of states at which the search hands over, or None if it does not."""
     search = MemoizedSearch(model, None, None, False)
-    search.milestone, search.on_milestone = 500, handover.Handover(**options)
+    search.milestone = 100
+    search.on_milestone = handover.hand_over_if_wide
     search.explore(None)
-    search.on_milestone.finish(search)
-    return search.hands_over
+    return len(search.states) if search.hands_over else None
 
 
-def test_wide_search_loads_cached_kernels_but_does_not_compile_them(folder):
-    model = TwoPhase(4).model()
-    assert not hands_over(model)
-    assert hands_over(model, always_compiles=True)
-    (folder / "complete-here").touch()
-    assert hands_over(model)
+@pytest.fixture
+def toy_rule(monkeypatch):
+    """Scale the rule down to toy models."""
+    monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 50_000)
+    monkeypatch.setattr(handover, "DECISION_INTERVAL", 100)
 
 
-def test_deep_narrow_search_stays_in_python(folder):
-    assert not hands_over(counter(1000), always_compiles=True)
+def test_wide_search_hands_over_at_a_fixed_count(toy_rule):
+    assert states_at_hand_over(TwoPhase(4).model()) == 400
 
 
-def test_time_lost_by_earlier_searches_justifies_compiling(folder):
-    assert not hands_over(TwoPhase(4).model())
-    assert cache.lost_seconds() > 0
-    cache.add_lost_seconds(handover.COMPILE_SECONDS)
-    assert hands_over(TwoPhase(4).model())
-
-
-def test_search_that_needs_much_memory_compiles(folder, monkeypatch):
-    monkeypatch.setattr(handover, "MAX_BYTES", 1000)
-    assert hands_over(TwoPhase(4).model())
-
-
-@pytest.mark.parametrize("content", [b"", b"nan", b"-5", b"\xff", b"9" * 400], ids=len)
-def test_damaged_record_of_lost_time_counts_as_zero(folder, content):
-    (folder / cache.LOST_TIME_FILE).write_bytes(content)
-    assert cache.lost_seconds() == 0
-
-
-@pytest.mark.integration
-def test_counts_do_not_depend_on_the_kernel_cache(folder, monkeypatch):
-    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 3)
-    monkeypatch.setattr(handover, "STATE_SECONDS", 0.01)
-    network = Network({"sender": Sender(), "receiver": Receiver()}, order="any", always=[low])
-    cold = check(network).stats
-    (folder / "complete-here").touch()
-    warm = check(network).stats
-    assert warm.collision_bound
-    assert not cold.collision_bound
-    assert (cold.states, cold.transitions) == (warm.states, warm.transitions)
+def test_deep_narrow_search_stays_in_python(toy_rule):
+    assert states_at_hand_over(counter(1000)) is None
 
 
 @pytest.mark.integration

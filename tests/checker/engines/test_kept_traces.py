@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck import Network, Node, Tell, check, load, replay
 from roamcheck.checker import check as pipeline
-from roamcheck.checker.engines import auto, dispatch
+from roamcheck.checker.engines import auto, dispatch, handover
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.memoized.partial_order import trial
 from roamcheck.checker.engines.symmetry.applicability import SymmetryUnavailable
@@ -141,7 +141,7 @@ def test_depth_limit_after_a_restart_keeps_traces(options):
 def test_abort_after_the_hand_over_keeps_traces(monkeypatch, cause):
     monkeypatch.setattr(compiled, "explore", raising(cause))
     network = payments(always=[charged_once], sometimes=[charged])
-    monkeypatch.setattr(auto.Handover, "is_worthwhile", lambda self, search: True)
+    monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0)
     result = check(network, reduce=False)
     assert_reports_abort(result, cause)
     assert_has_both_traces(result)
@@ -293,7 +293,7 @@ def test_trace_of_an_unfinished_reduced_search_is_kept(monkeypatch):
         return w0.jobs > 0 or w1.jobs == 0
 
     monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 75)
-    monkeypatch.setattr(auto.Handover, "is_worthwhile", interrupt)
+    monkeypatch.setattr(auto, "hand_over_if_wide", interrupt)
     nodes = {f"w{i}": Worker() for i in range(8)}
     result = check(Network(nodes, always=[has_work]))
     assert (result["has_work"].status, result["has_work"].shortest) == ("violated", False)

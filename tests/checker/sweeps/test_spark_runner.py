@@ -56,16 +56,15 @@ def test_sweep_gives_the_same_results_on_spark_and_in_process(
 def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
     def inspect_worker(_: Any) -> Iterator[tuple[str, bool, int]]:
         import gc
+        import sys
         from pathlib import Path
 
-        from roamcheck.checker.engines.compiled.warmup import load
-
-        loaded = load.cache_info().currsize == 1
+        loaded = "roamcheck.checker.engines.compiled.engine" in sys.modules
         yield Path(f"/proc/{os.getppid()}/cmdline").read_text(), loaded, gc.get_freeze_count()
 
     result = session.sparkContext.parallelize(range(2), 2).mapPartitions(inspect_worker).collect()
     assert all(
-        "roamcheck.checker.spark.daemon" in parent and loaded and frozen > 90_000
+        "roamcheck.checker.spark.daemon" in parent and loaded and frozen > 10_000
         for parent, loaded, frozen in result
     ), result
 

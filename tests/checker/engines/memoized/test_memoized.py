@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.engines import auto, reference
+from roamcheck.checker.engines import auto, handover, reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.liveness.graph import cyclic_sccs
 from roamcheck.checker.verdicts.verdict import Exploration
@@ -41,7 +41,7 @@ def assert_matches_reference(
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(auto, "COMPILE_THRESHOLD", threshold)
-        patch.setattr(auto.Handover, "is_worthwhile", lambda *_: True)
+        patch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0)
         result = auto.explore(model, reduce=reduce, **options)
     assert summary(result) == summary(reference.explore(model, **options))
 

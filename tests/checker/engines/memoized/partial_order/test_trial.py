@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import Network, check, load
-from roamcheck.checker.engines import auto, reference
+from roamcheck.checker.engines import auto, handover, reference
 from roamcheck.checker.engines.memoized.partial_order import reduced_search as search
 from roamcheck.checker.engines.memoized.partial_order import trial
 
@@ -111,7 +111,7 @@ class TestSmallThreshold:
         self, monkeypatch, is_compiled, max_states, states, reductions
     ):
         monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
-        monkeypatch.setattr(auto.Handover, "is_worthwhile", lambda *_: is_compiled)
+        monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0 if is_compiled else 10**18)
         stats = check(counters(), max_states=max_states).stats
         assert (stats.complete, stats.states, stats.reductions) == (True, states, reductions)
 

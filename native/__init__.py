@@ -3,14 +3,69 @@
 roamcheck also works without it. Ask `is_built` before importing `extension`.
 """
 
-from functools import cache
+import os
+import sys
+from importlib import import_module
+
+from .sources import source_digest
+
+EXTENSION = f"{__name__}.extension"
+# pip would otherwise keep the installation, or reuse the wheel that it built for it.
+REINSTALL = "reinstall with pip install --force-reinstall --no-cache-dir"
 
 
-@cache
 def is_built() -> bool:
     """Return whether `roamcheck.native.extension` can be imported and used."""
+    return _problem is None
+
+
+def why_missing() -> str | None:
+    """Return one line that says why the extension is unusable and how to fix that, or None."""
+    return _problem
+
+
+def _load() -> str | None:
+    """Import the extension. If it is unusable, return why."""
     try:
-        from . import extension  # noqa: F401
-    except ImportError:
-        return False
-    return True
+        if not os.path.isdir(__path__[0]):
+            _import_from_archive()
+            return None
+        extension = import_module(EXTENSION)
+    except ModuleNotFoundError:
+        return (
+            "roamcheck was installed without its C extension; install Python's headers and a C"
+            f" compiler (apt install python3-dev gcc), then {REINSTALL}"
+        )
+    except (ImportError, OSError) as error:
+        return f"roamcheck's C extension cannot be loaded ({error}); {REINSTALL}"
+    if getattr(extension, "SOURCE_DIGEST", None) != source_digest():
+        return "roamcheck's C extension is older than its sources; run make install in the checkout"
+    return None
+
+
+def _import_from_archive() -> None:
+    """Import the extension from a zipped wheel, as Spark ships it. Only a file can be loaded."""
+    from importlib.machinery import EXTENSION_SUFFIXES
+    from importlib.resources import files
+    from pathlib import Path
+    from tempfile import TemporaryDirectory
+
+    name = f"extension{EXTENSION_SUFFIXES[0]}"
+    packed = files(__name__) / name
+    if not packed.is_file():
+        raise ImportError("the shipped wheel has none for this Python and platform")
+    # A loaded library outlives its file.
+    with TemporaryDirectory(prefix="roamcheck-") as folder:
+        Path(folder, name).write_bytes(packed.read_bytes())
+        __path__.append(folder)
+        try:
+            import_module(EXTENSION)
+        finally:
+            __path__.remove(folder)
+
+
+_problem = _load()
+if _problem is not None:
+    # Code that does not ask `is_built` must fail, instead of running a stale build.
+    sys.modules[EXTENSION] = None  # type: ignore[assignment]
+    globals().pop("extension", None)

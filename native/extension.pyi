@@ -1,1 +1,3 @@
 """The types of extension.pyx and the files that it includes."""
+
+SOURCE_DIGEST: int

@@ -5,6 +5,12 @@
 Every check imports this module, so it must not import NumPy or any other part of roamcheck.
 """
 
+# setup.py passes the digest of sources.py to the C compiler, so that a stale build is recognized.
+cdef extern from *:
+    const unsigned long long ROAMCHECK_SOURCE_DIGEST
+
+SOURCE_DIGEST = ROAMCHECK_SOURCE_DIGEST
+
 cimport cython
 from libc.stdint cimport int32_t as i32, int64_t as i64
 from libc.stdint cimport uint8_t as u8, uint16_t as u16, uint32_t as u32, uint64_t as u64

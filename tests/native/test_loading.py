@@ -1,0 +1,78 @@
+"""The extension is built. A missing, damaged or stale one is explained, and never used."""
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from roamcheck import native
+
+REPORT = """
+import sys
+sys.path.insert(0, sys.argv[1])
+from roamcheck import native
+try:
+    from roamcheck.native import extension
+except ImportError:
+    extension = None
+assert native.is_built() == (extension is not None)
+print(native.why_missing())
+"""
+
+
+@pytest.fixture
+def copy(tmp_path):
+    """The folder of a copy of the package, in an otherwise empty installation of roamcheck."""
+    parent = tmp_path / "site" / "roamcheck"
+    shutil.copytree(Path(native.__file__).resolve().parent, parent / "native")
+    (parent / "__init__.py").touch()
+    return parent / "native"
+
+
+def why_missing(site):
+    command = [sys.executable, "-I", "-S", "-c", REPORT, str(site)]
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+
+def test_the_extension_is_built_from_these_sources():
+    """A failed build does not fail the installation, so this test is what notices it."""
+    assert native.why_missing() is None
+
+
+def test_python_files_do_not_make_the_build_stale(copy):
+    (copy / "added.py").touch()
+    assert why_missing(copy.parents[1]) == "None"
+
+
+@pytest.mark.parametrize("source", ["extension.pyx", "added.pxi", "folder/added.h"])
+def test_a_stale_build_is_not_used(copy, source):
+    (copy / source).parent.mkdir(exist_ok=True)
+    with (copy / source).open("a") as file:
+        file.write("\n")
+    assert "older than its sources; run make install" in why_missing(copy.parents[1])
+
+
+def test_a_missing_build_names_the_fix(copy):
+    for library in copy.glob("*.so"):
+        library.unlink()
+    assert "install Python's headers and a C compiler" in why_missing(copy.parents[1])
+
+
+def test_a_damaged_build_names_the_error(copy):
+    for library in copy.glob("*.so"):
+        library.write_bytes(b"damaged")
+    assert "cannot be loaded" in why_missing(copy.parents[1])
+
+
+def test_the_extension_is_loaded_from_a_zip_file(copy, tmp_path):
+    archive = shutil.make_archive(str(tmp_path / "wheel"), "zip", copy.parents[1])
+    assert why_missing(archive) == "None"
+
+
+def test_a_zip_file_for_another_python_is_explained(copy, tmp_path):
+    for library in copy.glob("*.so"):
+        library.rename(copy / "extension.cpython-30-other.so")
+    archive = shutil.make_archive(str(tmp_path / "wheel"), "zip", copy.parents[1])
+    assert "none for this Python and platform" in why_missing(archive)

@@ -1,9 +1,9 @@
 """The reference explorer's search, run on the memo tables of `memo_tables.py`.
 
-It needs neither NumPy nor Numba, which makes it the fastest engine for small and mid-size models.
+It needs no NumPy and no batches, which makes it the fastest engine for small and mid-size models.
 It finds the same states in the same order as the reference explorer. Besides the memo tables, it
 saves work by checking in a new state only the predicates that read a slot which the last step may
-have changed: the parent has passed the others.
+have changed: the parent has passed the others. If the extension is built, the inner loop is native.
 
 At a *milestone*, a given number of states, a callback decides whether the search goes on or is
 handed over, to the partial-order reduction or the compiled engine.
@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import replace
 
+from roamcheck import native
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.reference import PER_STATE_KINDS, StopSearch
@@ -23,18 +24,19 @@ from roamcheck.checker.verdicts.verdict import Exploration, Growth, Progress, St
 from roamcheck.model.interface import Model, Predicate, Step, fire
 from roamcheck.nodes.violation import Violation
 
-from .memo_tables import MemoTables, Row, projection
+from .memo_tables import BY_CHANNEL, NEVER_ENABLED, MemoTables, Row, projection
 from .predicate_memo import MAX_RESULTS, PredicateMemo, PredicateMemos
 
-# A predicate in the inner loop: the ids that it reads, the combinations that passed, and its test.
-Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool]]
+# A predicate in the inner loop; see `make_check`.
+Check = tuple[Callable[[Row], Hashable], set[Hashable], Callable[[Row], bool], PredicateMemo]
+Edges = tuple[list[int], list[int], bool]  # steps, targets, and whether a node leaves the state
 
 
 def make_check(memo: PredicateMemo) -> Check:
     """Return a predicate's `Check`, with which a row that is known to pass costs one lookup.
 
-    It has three parts: a function from a row of value ids to the ids that the predicate reads, the
-    set of those known to pass, and the full test, which adds to that set.
+    Its parts are a function from a row of value ids to the ids that the predicate reads, the set of
+    those known to pass, the full test, which adds to that set, and the memo, for the native loop.
     """
     project = projection(tuple(memo.predicate.observed))
     passed = set[Hashable]()
@@ -48,7 +50,7 @@ def make_check(memo: PredicateMemo) -> Check:
         passed.add(project(row))
         return False
 
-    return project, passed, fails
+    return project, passed, fails, memo
 
 
 def written_slots(step: Step) -> frozenset[int | None]:
@@ -86,6 +88,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
         self.invariant_checks: list[list[Check]] = []
+        self.inner_loop: Callable[[int], Edges] = self.fire_steps  # or its native twin
 
     def explore(self, observe: Callable[[Progress], None] | None) -> Exploration:
         with gc_disabled():
@@ -95,6 +98,10 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """Search to the end. A resumed search first completes the level in which a step raised."""
         self.constraint_checks = self.checks_by_step(self.model.constraints)
         self.index_invariants()
+        if native.is_built():
+            from roamcheck.native.extension import SearchLoop
+
+            self.inner_loop = SearchLoop(self, NEVER_ENABLED, BY_CHANNEL, PRUNED).fire_steps
         # The search was suspended in that state, and now has a model with more steps. The last
         # entry of `levels` is the id at which the interrupted level ends.
         if self.failed_state is not None:
@@ -130,46 +137,53 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
     def expand(self, i: int) -> None:
         """Fire every enabled step in state i, and record the edges. Raises StepFailed."""
-        row = self.states[i]
-        fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
-        steps, targets = [], []
-        is_active = False  # whether a node's step leaves the state
-        self.current_step = -1  # `transitions` sets it if the exception is a step's
+        self.current_step = -1  # the loop sets it if the exception is a step's
         try:
-            for step, after in self.transitions(row, self.quiescent[i] > 0):
-                target: int | None
-                # A guard has pruned the step.
-                if after is None:
-                    target = PRUNED
-                else:
-                    fired[step] += 1
-                    if (target := lookup(after)) == i:
-                        # A self-loop. A step that needs an effect does not count as enabled here.
-                        if not self.needs_effect[step]:
-                            steps.append(step)
-                            targets.append(i)
-                        continue
-                    # Under symmetry, a renaming of the successor may be known.
-                    if target is None and canonical is not None:
-                        target = lookup(after := canonical(after))
-                    if target is None:
-                        target = self.discover(after, i, step)
-                is_active = is_active or self.is_node_step[step]
-                steps.append(step)
-                targets.append(target)
+            steps, targets, is_active = self.inner_loop(i)
         except Exception as cause:
             # Only a step's own exception is reported as a failed step.
             if self.current_step < 0 or isinstance(cause, MemoryError):
                 raise
             self.failed_state = i
             failed = self.model.steps[self.current_step]
-            error = self.reference_error(failed, row, cause)
+            error = self.reference_error(failed, self.states[i], cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         if self.admissions.awaited:
-            self.admissions.report(row, steps, targets, self.state)
+            self.admissions.report(self.states[i], steps, targets, self.state)
         # Even if edges are not kept, this call checks a state in which no node can act.
         if self.keeps_edges or not is_active:
             self.record_edges(i, steps, targets, is_active)
+
+    def fire_steps(self, i: int) -> Edges:
+        """Discover the successors of state i, and return its edges.
+
+        `SearchLoop` in native/memoized.pxi does the same, and must change with this and `discover`.
+        """
+        fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
+        steps, targets = [], []
+        is_active = False  # whether a node's step leaves the state
+        for step, after in self.transitions(self.states[i], self.quiescent[i] > 0):
+            target: int | None
+            # A guard has pruned the step.
+            if after is None:
+                target = PRUNED
+            else:
+                fired[step] += 1
+                if (target := lookup(after)) == i:
+                    # A self-loop. A step that needs an effect does not count as enabled here.
+                    if not self.needs_effect[step]:
+                        steps.append(step)
+                        targets.append(i)
+                    continue
+                # Under symmetry, a renaming of the successor may be known.
+                if target is None and canonical is not None:
+                    target = lookup(after := canonical(after))
+                if target is None:
+                    target = self.discover(after, i, step)
+            is_active = is_active or self.is_node_step[step]
+            steps.append(step)
+            targets.append(target)
+        return steps, targets, is_active
 
     def discover(self, row: Row, origin: int, step: int) -> int:
         """Add and check a successor, and return its id or PRUNED.
@@ -181,7 +195,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """
         # `project` extracts the ids that a predicate reads, `passed` holds those known to satisfy
         # it, and `fails` is the full test.
-        for project, passed, fails in self.constraint_checks[step]:
+        for project, passed, fails, _ in self.constraint_checks[step]:
             if project(row) not in passed and fails(row):
                 if not self.pruned:  # one suffices to mark the search as bounded
                     self.pruned.add(row)
@@ -201,7 +215,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         if is_quiescent:
             self.check_state(i)
             return i
-        for project, passed, fails in self.invariant_checks[step]:
+        for project, passed, fails, _ in self.invariant_checks[step]:
             if project(row) not in passed and fails(row):
                 self.check_state(i)
                 break

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
+from roamcheck import native
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.memoized.memo_tables import Row
+from roamcheck.checker.engines.memoized.memo_tables import BY_CHANNEL, NEVER_ENABLED, Row
 from roamcheck.checker.engines.reference import ReferenceSearch, StopSearch
 from roamcheck.checker.verdicts.findings import record_failure
 from roamcheck.checker.verdicts.verdict import Exploration, Progress, StepFailed
@@ -132,5 +133,9 @@ def search_to_fixed_point(
 
 def enabled_steps(search: MemoizedSearch, row: Row) -> dict[int, Row]:
     """Return the successor of a state under each enabled step."""
+    if native.is_built():
+        from roamcheck.native.extension import SuccessorLoop
+
+        return SuccessorLoop(search, NEVER_ENABLED, BY_CHANNEL).successors(row)
     transitions = search.transitions(row, quiescent=False)
     return {step: after for step, after in transitions if after is not None}

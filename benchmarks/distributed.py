@@ -173,8 +173,7 @@ def main() -> None:
             print(json.dumps(row, indent=1), flush=True)
     if args.keep:
         versions = {
-            name: metadata.version(name)
-            for name in ("roamcheck", "numpy", "numba", "pyspark", "pyarrow")
+            name: metadata.version(name) for name in ("roamcheck", "numpy", "pyspark", "pyarrow")
         }
         results = {
             "cores": args.cores,

@@ -1,4 +1,4 @@
-"""Time `roamcheck check` beside Spin, a naive BFS and, optionally, another roamcheck.
+"""Time roamcheck beside Spin, a naive memoizing search and, optionally, another roamcheck.
 
 The tools alternate, so that a change in machine load affects all of them. Every run must give the
 expected exit code and state count. Each case is stored as soon as it finishes; a failed case is
@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import re
 import shutil
 import sys
 from collections.abc import Callable
@@ -23,27 +24,65 @@ import harness
 from doc_parts.speed import comparison
 from doc_parts.tables import Record
 from harness import ROOT, BenchmarkError, require_states, run_timed
-from speed_cases import CASES, Case
+from speed_cases import CASES, Case, Sampling
 from spin import pan
 
-TOOLS = ("roamcheck", "baseline", "spin", "naive")
+TOOLS = ("roamcheck", "baseline", "baseline-first", "spin", "naive")
 BASELINE_ENV = {"PYTHONPATH": ""}  # so that it imports its own package
+# The names that the models use, and what release 0.2.0 called them. Later releases accept both.
+OLD_NAMES = {
+    "constraint": "within",
+    "early_timeouts": "early",
+    "eventually_always": "at_last",
+    "in_flight": "under_way",
+    "when_quiescent": "at_rest",
+}
+Launcher = Callable[[str, str, list[str], int], harness.Run]
 
 
-def time_check(case: Case, baseline: str | None = None) -> Record:
-    """Time `roamcheck check`, with this installation or with the baseline executable."""
-    settings = case.settings.split() + (["symmetric=1"] if case.symmetric and not baseline else [])
-    command = [baseline] if baseline else list(harness.ROAMCHECK)
-    command += ["check", case.model if case.is_scenario else str(ROOT / case.model)]
-    command += [*(f"--set={setting}" for setting in settings), *case.options.split(), "--json", "-"]
-    env = dict(BASELINE_ENV) if baseline else {}
-    with TemporaryDirectory() as cache:
-        if case.empty_cache:
-            env["XDG_CACHE_HOME"] = cache
-        run = run_timed(command, env=env, exit_code=case.exit_code)
+def run_roamcheck(command: str, model: str, options: list[str], exit_code: int) -> harness.Run:
+    """Run a command of this installation on a model file or a bundled scenario."""
+    target = str(ROOT / model) if model.endswith(".py") else model
+    return run_timed([*harness.ROAMCHECK, command, target, *options], exit_code=exit_code)
+
+
+def with_old_names(text: str) -> str:
+    """Translate a model or a setting for release 0.2.0."""
+    return re.sub(r"\w+", lambda word: OLD_NAMES.get(word[0], word[0]), text)
+
+
+def run_baseline(
+    program: str, command: str, model: str, options: list[str], exit_code: int, *, is_first: bool
+) -> harness.Run:
+    """Run a command of another installation, on its own copy of the model.
+
+    With `is_first`, its cache is empty. Release 0.2.0 then compiles its kernels.
+    """
+    with TemporaryDirectory() as name:
+        folder = Path(name)
+        if model.endswith(".py"):
+            copy = folder / Path(model).name
+            copy.write_text(with_old_names((ROOT / model).read_text("utf-8")), "utf-8")
+            model = str(copy)
+        env = BASELINE_ENV | ({"XDG_CACHE_HOME": str(folder / "cache")} if is_first else {})
+        arguments = [program, command, model, *map(with_old_names, options)]
+        return run_timed(arguments, env=env, exit_code=exit_code)
+
+
+def time_check(case: Case, tool: str = "roamcheck", launch: Launcher = run_roamcheck) -> Record:
+    """Time `roamcheck check`."""
+    settings = [f"--set={setting}" for setting in case.settings.split()]
+    options = [*settings, *case.options.split(), "--json", "-"]
+    run = launch("check", case.model, options, case.exit_code)
     result = json.loads(run.output)
-    verify_check(case, result, "baseline" if baseline else "roamcheck")
+    verify_check(case, result, tool)
     return {"states": result["states"], **run.costs()}
+
+
+def time_search(case: Sampling, launch: Launcher) -> Record:
+    """Time `roamcheck search`, which exits with 3 if it finds no violation."""
+    run = launch("search", case.model, [*case.options.split(), "--json", "-"], 3)
+    return {"steps": json.loads(run.output)["steps"], **run.costs()}
 
 
 def verify_check(case: Case, result: Record, tool: str) -> None:
@@ -69,6 +108,8 @@ def time_spin(case: Case) -> Record:
         seconds = pan.compile_verifier(twin.file, folder, twin.defines, twin.gcc_flags)
         run = pan.search(folder, twin.pan_flags)
     states, _ = pan.counts(run.output)
+    if twin.checks_liveness and not re.search(r"never claim\s+\+", run.output):
+        raise BenchmarkError(f"spin: {twin.file} has no never claim with {twin.defines}")
     # The product with a never claim has more states than the model.
     if not (twin.checks_liveness and states > case.states):
         require_states("spin", states, twin.states or case.states)
@@ -76,49 +117,66 @@ def time_spin(case: Case) -> Record:
 
 
 def time_naive(case: Case) -> Record:
-    """Time the naive breadth-first search."""
-    script = ROOT / "benchmarks" / "naive_bfs.py"
+    """Time the naive memoizing search."""
+    script = ROOT / "benchmarks" / "naive.py"
     run = run_timed([sys.executable, str(script), str(ROOT / case.model), *case.settings.split()])
     require_states("naive", int(run.output), case.states)
     return {"states": int(run.output), **run.costs()}
 
 
-def select_timers(case: Case, args: argparse.Namespace) -> dict[str, Callable[[Case], Record]]:
-    """Return the timing function of each selected tool that can check the case."""
-    timers = {
-        "roamcheck": time_check,
-        "baseline": partial(time_check, baseline=args.baseline) if case.baseline else None,
-        "spin": time_spin if case.twin else None,
-        "naive": time_naive if case.naive else None,
+def select_timers(
+    case: Case | Sampling, args: argparse.Namespace
+) -> dict[str, Callable[[], Record]]:
+    """Return the timing function of each selected tool that can run the case."""
+    launchers: dict[str, Launcher] = {
+        "roamcheck": run_roamcheck,
+        "baseline": partial(run_baseline, args.baseline, is_first=False),
+        "baseline-first": partial(run_baseline, args.baseline, is_first=True),
     }
-    return {tool: timer for tool, timer in timers.items() if timer and tool in args.tools}
+    if isinstance(case, Sampling):
+        timers = {tool: partial(time_search, case, run) for tool, run in launchers.items()}
+    else:
+        timers = {tool: partial(time_check, case, tool, run) for tool, run in launchers.items()}
+        if case.twin:
+            timers["spin"] = partial(time_spin, case)
+        if case.naive:
+            timers["naive"] = partial(time_naive, case)
+    return {tool: timer for tool, timer in timers.items() if tool in args.tools}
 
 
 def measure(name: str, args: argparse.Namespace) -> dict[str, list[Record]]:
     """Run the tools in turn, and return the runs of each."""
-    case, runs = CASES[name], {}
+    case = CASES[name]
+    timers = select_timers(case, args)
+    unit = "states" if isinstance(case, Case) else "steps"
+    runs: dict[str, list[Record]] = {tool: [] for tool in timers}
     for _ in range(args.rounds):
-        for tool, timer in select_timers(case, args).items():
-            run = timer(case)
-            runs.setdefault(tool, []).append(run)
-            require_states(tool, run["states"], runs[tool][0]["states"])
+        for tool, timer in timers.items():
+            run = timer()
+            runs[tool].append(run)
             costs = f"{run['cpu']:7.2f} CPU s {run['megabytes']:6,} MB"
-            print(f"{name:19}{tool:10}{run['states']:11,} states {costs}", file=sys.stderr)
-    if "roamcheck" in runs and runs["roamcheck"][0]["states"] != case.states:
-        options = f"{case.options} --no-reduction"
-        full = replace(case, options=options, symmetric=False, max_reduced_states=None)
+            print(f"{name:19}{tool:15}{run[unit]:11,} {unit:6} {costs}", file=sys.stderr)
+            if run[unit] != runs[tool][0][unit]:
+                raise BenchmarkError(f"{tool}: the number of {unit} differs between rounds")
+        if "spin" in timers and case.twin.is_slow:
+            del timers["spin"]
+    if unit == "states" and "roamcheck" in runs and runs["roamcheck"][0]["states"] != case.states:
+        full = replace(case, options=f"{case.options} --no-reduction", max_reduced_states=None)
         require_states("roamcheck --no-reduction", time_check(full)["states"], case.states)
     return runs
 
 
 def prepare_tools(args: argparse.Namespace) -> dict[str, str]:
-    """Fill the caches of the selected tools, and return the versions of the external ones."""
-    print("Filling the caches; the first time, this can take a minute.", file=sys.stderr)
+    """Run the selected installations once, and return the versions of the external tools."""
     versions = pan.versions() if "spin" in args.tools else {}
     if "roamcheck" in args.tools:
         harness.warm_up()
     if "baseline" in args.tools:
-        time_check(CASES["scenario-unreduced"], args.baseline)
+        print("Filling the baseline's cache; this can take a minute.", file=sys.stderr)
+        launch = partial(run_baseline, args.baseline, is_first=False)
+        for name in ("scenario-unreduced", "raft-leads-to"):
+            time_check(CASES[name], "baseline", launch)
+    if args.baseline:
         run = run_timed([args.baseline, "--version"], env=BASELINE_ENV)
         versions["baseline roamcheck"] = run.output.split()[-1]
     return versions
@@ -176,14 +234,17 @@ def parse_arguments(argv: list[str] | None) -> argparse.Namespace:
     add("--tools", nargs="+", choices=TOOLS, metavar="TOOL", help=", ".join(TOOLS))
     add("--out", type=Path, default=ROOT / "build/speed.json", help="default: build/speed.json")
     args = parser.parse_args(argv)
-    obstacles = {"spin": pan.missing(), "baseline": None if args.baseline else "needs --baseline"}
+    no_baseline = None if args.baseline else "needs --baseline"
+    obstacles = {"spin": pan.missing(), "baseline": no_baseline, "baseline-first": no_baseline}
     if args.tools is None:
-        args.tools = [tool for tool in TOOLS if not obstacles.get(tool)]
+        # A first run of the baseline can take half a minute, so it must be asked for.
+        usual = [tool for tool in TOOLS if tool != "baseline-first"]
+        args.tools = [tool for tool in usual if not obstacles.get(tool)]
         if obstacles["spin"]:
             print(f"Skipping Spin: {obstacles['spin']}", file=sys.stderr)
     for tool in filter(obstacles.get, args.tools):
         parser.error(f"--tools {tool}: {obstacles[tool]}")
-    if args.baseline and "baseline" not in args.tools:
+    if args.baseline and not {"baseline", "baseline-first"} & set(args.tools):
         parser.error("--baseline is given, but --tools omits baseline")
     matches = [name for name in CASES if any(fnmatchcase(name, glob) for glob in args.only)]
     args.only = [name for name in matches if select_timers(CASES[name], args)]

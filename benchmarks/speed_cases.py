@@ -12,6 +12,7 @@ class Twin:
     gcc_flags: str = "-DSAFETY"
     pan_flags: str = ""
     states: int | None = None  # if it differs from the case's count
+    is_slow: bool = False  # takes over ten seconds, so it runs only in the first round
 
     @property
     def checks_liveness(self) -> bool:
@@ -29,28 +30,52 @@ class Case:
     options: str = ""
     exit_code: int = 0
     max_reduced_states: int | None = None
-    symmetric: bool = False  # adds the setting symmetric=1, except for the baseline
-    empty_cache: bool = False
     naive: bool = False
-    baseline: bool = True  # False if release 0.1.0 cannot load the model
+    has_class_nodes: bool = False
 
     @property
     def is_scenario(self) -> bool:
         return not self.model.endswith(".py")
 
 
+@dataclass(frozen=True)
+class Sampling:
+    """One `roamcheck search` command that finds no violation."""
+
+    model: str
+    options: str
+
+
 RAFT = "benchmarks/models/raft.py"
+CLASS_RAFT = "examples/classes/raft.py"
 WINDOW = "benchmarks/models/window.py"
 
 
-def raft_liveness(check: str) -> Case:
+def class_nodes(model: str, states: int, twin: Twin | None = None) -> Case:
+    """Return the case for a model with class nodes and its default parameters."""
+    return Case(model, "", states, twin, naive=True, has_class_nodes=True)
+
+
+def raft_liveness(check: str, *, is_slow: bool = False) -> Case:
     """Return the case for one of Raft's liveness properties, which need weak fairness."""
-    twin = Twin("raft.pml", f"-DTERMS=3 -DENTRIES=1 -D{check.upper()}", "-DNFAIR=3", "-a -f")
+    defines = f"-DTERMS=3 -DENTRIES=1 -D{check.upper()}"
+    twin = Twin("raft.pml", defines, "-DNFAIR=3", "-a -f", is_slow=is_slow)
     return Case(RAFT, f"terms=3 check={check}", 628_095, twin)
 
 
-CASES = {
-    "first-run": Case("examples/paxos.py", "", 16_668, empty_cache=True, naive=True),
+CASES: dict[str, Case | Sampling] = {
+    "class-cart": class_nodes("benchmarks/models/shopping_cart.py", 68_898),
+    "class-window": class_nodes(
+        "benchmarks/models/selective_repeat.py",
+        10_976,
+        Twin("selective_repeat.pml", "-DSIZE=4 -DITEMS=10", states=10_977),  # and one before start
+    ),
+    "class-raft": class_nodes(CLASS_RAFT, 42_287),
+    **{
+        f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --examples 500")
+        for strategy in ("hypothesis", "random", "swarm")
+    },
+    "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),
     "history": Case("benchmarks/models/history.py", "", 34_940, naive=True),
     "window-wide": Case(
         WINDOW, "size=5 items=16", 36_198, Twin("window.pml", "-DSIZE=5 -DITEMS=16"), naive=True
@@ -73,21 +98,20 @@ CASES = {
     "commit": Case(
         "examples/two_phase_commit.py", "workers=8", 1_745_408, Twin("two_phase_commit.pml")
     ),
-    "timed": Case("benchmarks/models/fischer.py", "", 1_280_646, baseline=False),
-    "raft-at-last": raft_liveness("eventually_always"),
+    "timed": Case("benchmarks/models/fischer.py", "", 1_280_646),
+    "raft-at-last": raft_liveness("eventually_always", is_slow=True),
     "raft-leads-to": raft_liveness("leads_to"),
     "routing-at-last": Case(
         "benchmarks/models/routing.py",
         "far=5 check=eventually_always",
         2_325_143,
-        Twin("routing.pml", "-DFAR=5 -DAT_LAST", "", "-a"),
+        Twin("routing.pml", "-DFAR=5 -DEVENTUALLY_ALWAYS", "", "-a", is_slow=True),
     ),
     "raft-symmetric": Case(
         RAFT,
-        "terms=3 entries=2",
+        "terms=3 entries=2 symmetric=1",
         3_497_880,
-        Twin("raft.pml", "-DTERMS=3 -DENTRIES=2"),
-        symmetric=True,
+        Twin("raft.pml", "-DTERMS=3 -DENTRIES=2", is_slow=True),
         max_reduced_states=600_000,  # three servers leave just over a sixth
     ),
     "ring": Case(
@@ -103,7 +127,7 @@ CASES = {
         "peers-e",
         "",
         2_723_367,
-        Twin("mft.pml", gcc_flags="-DSAFETY -DNOREDUCE"),
+        Twin("mft.pml", gcc_flags="-DSAFETY -DNOREDUCE", is_slow=True),
         options="--no-reduction",
         exit_code=1,
     ),

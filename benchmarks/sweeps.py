@@ -100,7 +100,7 @@ def median_ratio(single: list[float], spark: list[float]) -> float:
 
 def measure_throughput(master: str, cores: int, jobs: int, rounds: int) -> dict[str, Any]:
     """Return the times of alternating commands, and their ratios with and without start-up."""
-    run_sweep("none", 1, TYPICAL)  # fills the file and kernel caches
+    run_sweep("none", 1, TYPICAL)  # fills the file cache
     single_start = run_sweep("none", cores, TRIVIAL).seconds
     single, spark, spark_starts = [run_sweep("none", jobs, TYPICAL).seconds], [], []
     for _ in range(rounds):

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from statistics import median
 
-from speed_cases import CASES
+from speed_cases import CASES, Case, Sampling
 
 from .tables import Record, load_results, table
 
@@ -12,32 +12,48 @@ LARGE_STATES = 500_000
 TOOL_NAMES = {
     "roamcheck": "roamcheck",
     "baseline": "baseline",
+    "baseline-first": "first run",
     "spin": "Spin",
-    "naive": "naive BFS",
+    "naive": "naive",
 }
 Column = tuple[str, str, str, str]  # heading, tool, measurement, format
 TIME_COLUMNS: list[Column] = [
     ("roamcheck", "roamcheck", "cpu", "{:.2f}"),
     ("baseline", "baseline", "cpu", "{:.2f}"),
     ("ratio", "baseline", "ratio", "{:.2f}×"),
+    ("first run", "baseline-first", "cpu", "{:.2f}"),
+    ("ratio", "baseline-first", "ratio", "{:.2f}×"),
     ("Spin compile", "spin", "compile", "{:.2f}"),
     ("Spin search", "spin", "cpu", "{:.2f}"),
     ("ratio", "spin", "ratio", "{:.2f}×"),
-    ("naive BFS", "naive", "cpu", "{:.2f}"),
+    ("naive", "naive", "cpu", "{:.2f}"),
     ("ratio", "naive", "ratio", "{:.2f}×"),
 ]
+RATE_COLUMNS: list[Column] = [
+    ("roamcheck", "roamcheck", "rate", "{:,.0f}"),
+    ("baseline", "baseline", "rate", "{:,.0f}"),
+    ("ratio", "baseline", "ratio", "{:.2f}×"),
+]
 MEMORY_COLUMNS = [(name, tool, "megabytes", "{:,.0f}") for tool, name in TOOL_NAMES.items()]
+
+
+def cost(run: Record) -> float:
+    """Return the CPU seconds of a check, or of one step of `search`."""
+    return (run["cpu"] + run.get("compile", 0)) / run.get("steps", 1)
 
 
 def median_of(row: Record, tool: str, measurement: str) -> float | None:
     """Return the median over the rounds, or None if it was not measured.
 
     "ratio" is the tool's CPU time, including compilation, over roamcheck's in the same round.
+    For `search`, whose releases may take different steps, it compares the time per step.
     """
     runs = row["runs"].get(tool, [])
     if measurement == "ratio":
         pairs = zip(runs, row["runs"].get("roamcheck", []), strict=False)
-        values = [(other["cpu"] + other.get("compile", 0)) / own["cpu"] for other, own in pairs]
+        values = [cost(other) / cost(own) for other, own in pairs]
+    elif measurement == "rate":
+        values = [1 / cost(run) for run in runs]
     else:
         values = [run[measurement] for run in runs]
     return median(values) if values else None
@@ -76,45 +92,90 @@ def method(rows: Record) -> str:
 
 
 def comparison(rows: Record) -> str:
-    """Return the tables of CPU time and peak memory, and the conditions."""
-    times = measurement_table("CPU seconds", rows, TIME_COLUMNS)
-    memory = measurement_table("peak memory, MB", rows, MEMORY_COLUMNS)
-    return f"{times}\n\n{memory}\n\n{method(rows)}"
+    """Return the tables of CPU time, sampling rate and peak memory, and the conditions."""
+    checks = {name: row for name, row in rows.items() if isinstance(CASES[name], Case)}
+    searches = {name: row for name, row in rows.items() if name not in checks}
+    tables = [
+        ("CPU seconds", checks, TIME_COLUMNS),
+        ("steps per CPU second", searches, RATE_COLUMNS),
+        ("peak memory, MB", rows, MEMORY_COLUMNS),
+    ]
+    parts = [measurement_table(title, some, columns) for title, some, columns in tables if some]
+    return "\n\n".join([*parts, method(rows)])
+
+
+def published_rows() -> Record:
+    """Return the rows of benchmarks/results/speed.json, without any other release's runs."""
+    rows = {name: row for name, row in load_results("speed")["cases"].items() if name in CASES}
+    for row in rows.values():
+        row["runs"].pop("baseline", None)
+        row["runs"].pop("baseline-first", None)
+        row["versions"].pop("baseline roamcheck", None)
+    return rows
 
 
 def published_comparison() -> str:
-    """Return the comparison for benchmarks/results/speed.json."""
-    return comparison(load_results("speed")["cases"])
+    """Return the manual's tables."""
+    return comparison(published_rows())
 
 
 def case_table() -> str:
     """Return each case's model and state counts."""
-    stored, rows = load_results("speed")["cases"], []
+    stored = published_rows()
+    rows = []
     for name, case in CASES.items():
-        symmetry = "symmetric=1" if case.symmetric else ""
-        command = " ".join(filter(None, [case.model, case.settings, symmetry, case.options]))
+        if isinstance(case, Sampling):
+            rows.append([name, f"`{case.model} {case.options}`", MISSING, MISSING])
+            continue
+        command = " ".join(filter(None, [case.model, case.settings, case.options]))
         explored = median_of(stored[name], "roamcheck", "states") if name in stored else None
         reduced = MISSING if explored in (None, case.states) else f"{explored:,.0f}"
         rows.append([name, f"`{command}`", f"{case.states:,}", reduced])
     return table(["case", "model and parameters", "states", "after reduction"], rows, 2)
 
 
+def ratio_sentence(rows: Sequence[Record], tool: str) -> str:
+    """Return the range of a tool's ratios, or "" if it ran on none of the rows."""
+    ratios = [ratio for row in rows if (ratio := median_of(row, tool, "ratio"))]
+    if not ratios:
+        return ""
+    subject = {
+        "naive": "A memoizing search in Python with no guards",
+        "spin": "Spin, including its C compilation,",
+    }[tool]
+    if len(ratios) == 1:
+        return f"{subject} takes {ratios[0]:.1f} times as long (1 case)."
+    span = f"{min(ratios):.1f} to {max(ratios):.1f}"
+    return f"{subject} takes {span} times as long ({len(ratios)} cases)."
+
+
 def headlines() -> str:
-    """Return the README's figures: the range of ratios over all comparable Python models."""
-    rows = load_results("speed")["cases"]
-    models = {name: case for name, case in CASES.items() if name in rows and not case.is_scenario}
-    large = [name for name, case in models.items() if case.states > LARGE_STATES]
-    groups = [
-        ("Large", large, "spin", "Spin, including its C compilation,"),
-        ("Mid-size", models.keys() - large, "naive", "A naive breadth-first search in Python"),
-    ]
+    """Return the README's figures, which cover every case with a Python model."""
+    rows = published_rows()
+    groups: dict[str, list[Record]] = {
+        "Class nodes": [],
+        "Frozen nodes, mid-size": [],
+        "Frozen nodes, large": [],
+    }
+    rates = []
+    for name, row in rows.items():
+        case = CASES[name]
+        if isinstance(case, Sampling):
+            rates.append(median_of(row, "roamcheck", "rate"))
+        elif case.has_class_nodes:
+            groups["Class nodes"].append(row)
+        elif not case.is_scenario:
+            size = "large" if case.states > LARGE_STATES else "mid-size"
+            groups[f"Frozen nodes, {size}"].append(row)
     lines = []
-    for size, names, tool, subject in groups:
-        if ratios := [ratio for name in names if (ratio := median_of(rows[name], tool, "ratio"))]:
-            processors = ", ".join(sorted({rows[name]["processor"] for name in names}))
-            lines.append(
-                f"* **{size} Python models.** {subject} takes {min(ratios):.1f} to"
-                f" {max(ratios):.1f} times roamcheck's CPU time ({len(ratios)} cases, whole"
-                f" commands, frozen nodes, {processors})."
-            )
-    return "\n".join(lines)
+    for title, group in groups.items():
+        if group:
+            seconds = [median_of(row, "roamcheck", "cpu") for row in group]
+            own = f"`check` takes {min(seconds):.1f} to {max(seconds):.1f} s."
+            others = [ratio_sentence(group, tool) for tool in ("naive", "spin")]
+            lines.append(" ".join(filter(None, [f"* **{title}.**", own, *others])))
+    if rates:
+        span = f"{min(rates):,.0f} to {max(rates):,.0f}"
+        lines.append(f"* **`search`** takes {span} steps per second on Raft with class nodes.")
+    processors = ", ".join(sorted({row["processor"] for row in rows.values()}))
+    return "\n".join([*lines, "", f"These are CPU times of whole commands, on {processors}."])

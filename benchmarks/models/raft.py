@@ -124,5 +124,5 @@ PROPERTIES = {
 def raft(servers=3, terms=2, entries=1, check="safety", symmetric=False):
     names = tuple(f"s{index}" for index in range(servers))
     nodes = {name: Server(name, frozenset(names) - {name}, terms, entries) for name in names}
-    symmetry = {"symmetric": [names]} if symmetric else {}  # release 0.1.0 lacks the keyword
-    return Network(nodes, always=[one_leader, logs_agree], **PROPERTIES[check], **symmetry)
+    groups = [names] if symmetric else []
+    return Network(nodes, always=[one_leader, logs_agree], symmetric=groups, **PROPERTIES[check])

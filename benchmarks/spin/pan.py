@@ -16,7 +16,9 @@ MAX_DEPTH = 100_000
 def missing() -> str | None:
     """Return a message that names the missing tools, or None."""
     absent = [tool for tool in ("spin", "gcc") if shutil.which(tool) is None]
-    return f"{' and '.join(absent)} not installed" if absent else None
+    if not absent:
+        return None
+    return f"{' and '.join(absent)} not installed; on Debian: apt-get install {' '.join(absent)}"
 
 
 def versions() -> dict[str, str]:

@@ -1,5 +1,5 @@
 /* The twin of benchmarks/models/raft.py with three servers: the same states and invariants.
-   Needs -DTERMS=N and -DENTRIES=N (at most 3). -DAT_LAST or -DLEADS_TO adds a liveness property.
+   Needs -DTERMS=N and -DENTRIES=N (at most 3). -DEVENTUALLY_ALWAYS or -DLEADS_TO adds a liveness property.
    A server calls its two peers side 0 and side 1. In a d_step, the first enabled option is taken. */
 #define FOLLOWER 0
 #define CANDIDATE 1
@@ -84,7 +84,7 @@ inline start_election() {
 }
 
 /* Weak fairness (pan -f) is per process, so for liveness each channel gets its own. */
-#if defined(AT_LAST) || defined(LEADS_TO)
+#if defined(EVENTUALLY_ALWAYS) || defined(LEADS_TO)
 #define FAIR_CHANNELS
 #endif
 
@@ -113,7 +113,7 @@ end:
 }
 #endif
 
-#ifdef AT_LAST
+#ifdef EVENTUALLY_ALWAYS
 ltl same_term { <>[] (term[0] == term[1] && term[1] == term[2]) }
 #endif
 #ifdef LEADS_TO /* one of the six ordered pairs that roamcheck checks */

@@ -1,5 +1,5 @@
 /* The twin of benchmarks/models/routing.py with four routers, one chord and one failure: the same
-   states, plus one before init runs. Needs -DFAR=N; -DAT_LAST adds the liveness property. */
+   states, plus one before init runs. Needs -DFAR=N; -DEVENTUALLY_ALWAYS adds the liveness property. */
 #define NONE 255
 #define PAIR(u, v) (4 * (u) + v)
 #define LINK(u, v) link[PAIR(u, v)]
@@ -70,7 +70,7 @@ init {
   }
 }
 
-#ifdef AT_LAST
+#ifdef EVENTUALLY_ALWAYS
 #define LOOP2(a, b) (next_hop[a] == b && next_hop[b] == a)
 #define LOOP3(a, b, c) (next_hop[a] == b && next_hop[b] == c && next_hop[c] == a)
 ltl no_loop { <>[] !(LOOP2(1, 2) || LOOP2(1, 3) || LOOP2(2, 3) || LOOP3(1, 2, 3) || LOOP3(1, 3, 2)) }

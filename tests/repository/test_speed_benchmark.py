@@ -1,13 +1,14 @@
 """The speed benchmark verifies counts, keeps finished rows and computes its ratios per round."""
 
 import json
+import runpy
+import sys
 from dataclasses import replace
 
-import naive_bfs
 import pytest
 import speed
-from doc_parts.speed import median_of
-from harness import ROOT, BenchmarkError
+from doc_parts.speed import comparison, median_of
+from harness import ROOT, BenchmarkError, run_timed
 from speed_cases import CASES, WINDOW, Case
 from spin import pan
 
@@ -18,12 +19,36 @@ SMALL = Case(WINDOW, "size=1 items=2", 13, naive=True)
 
 @pytest.mark.integration
 @pytest.mark.parametrize(
-    "model", ["history.py senders=2", "window.py items=4", "raft.py terms=1", "ring.py size=4"]
+    ("file", "name", "value"),
+    [
+        ("history.py", "senders", 2),
+        ("window.py", "items", 4),
+        ("raft.py", "terms", 1),
+        ("ring.py", "size", 4),
+        ("selective_repeat.py", "items", 3),
+        ("shopping_cart.py", "edits", "1,1"),
+    ],
 )
-def test_naive_bfs_and_reference_explorer_count_the_same_states(model):
-    file, setting = model.split()
-    network = naive_bfs.load_network(str(ROOT / "benchmarks" / "models" / file), setting)
-    assert naive_bfs.NaiveSearch(network).run() == check(network, engine="reference").stats.states
+def test_naive_search_and_reference_explorer_count_the_same_states(file, name, value):
+    path = ROOT / "benchmarks" / "models" / file
+    naive = [sys.executable, str(ROOT / "benchmarks" / "naive.py"), str(path), f"{name}={value}"]
+    network = runpy.run_path(str(path))[path.stem](**{name: value})
+    assert int(run_timed(naive).output) == check(network, engine="reference").stats.states
+
+
+def test_a_baseline_gets_the_old_names_of_whole_words():
+    assert speed.with_old_names("check=eventually_always") == "check=at_last"
+    assert speed.with_old_names("net.in_flight, max_in_flight") == "net.under_way, max_in_flight"
+
+
+def test_searches_are_compared_per_step():
+    runs = {
+        "roamcheck": [{"cpu": 1, "steps": 3_000, "megabytes": 1}],
+        "baseline": [{"cpu": 2, "steps": 1_000, "megabytes": 1}],
+    }
+    row = {"runs": runs, "versions": {}, "processor": "", "cores": 1, "load_average": 0}
+    cells = comparison({"search-swarm": row}).splitlines()[2].replace("|", " ").split()
+    assert cells == ["search-swarm", "3,000", "500", "6.00×"]
 
 
 @pytest.mark.integration

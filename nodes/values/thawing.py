@@ -24,6 +24,8 @@ from contextlib import suppress
 from types import MappingProxyType, MethodType
 from typing import Any
 
+from roamcheck import native
+
 from .class_layout import ClassLayout, class_layout
 from .forms import (
     BOOL,
@@ -59,7 +61,7 @@ def thaw(
     `sets` maps `set` and `frozenset` to the subclasses to create in their place.
     """
     try:
-        return Thawer(form, references, sets).run()
+        return FastThawer(form, references, sets).run()
     except (UnsupportedState, MemoryError):
         raise
     except Exception as error:  # from a C constructor or the user's __hash__
@@ -97,6 +99,20 @@ class Thawer:
 
     def run(self) -> Any:
         """Return the root object, after both passes."""
+        postponed = self.first_pass()
+        self.is_first_pass = False
+        if postponed:
+            for number in self.postorder(sorted(postponed)):
+                if number in postponed:
+                    self.complete(number)
+        root = self.root_value()
+        # In a cycle, a key may have been inserted before it was complete, under a wrong hash.
+        if self.tables:
+            rehash(self.tables)
+        return root
+
+    def first_pass(self) -> set[int]:
+        """Complete each record as far as possible, and return the numbers of those with gaps."""
         postponed = set()
         # Records are numbered breadth first, so going backwards usually meets parts before owners.
         for number in reversed(range(len(self.records))):
@@ -104,16 +120,10 @@ class Thawer:
             self.complete(number)
             if self.gaps != gaps_before:
                 postponed.add(number)
-        self.is_first_pass = False
-        if postponed:
-            for number in self.postorder(sorted(postponed)):
-                if number in postponed:
-                    self.complete(number)
-        (root,) = self.values([self.root])
-        # In a cycle, a key may have been inserted before it was complete, under a wrong hash.
-        if self.tables:
-            rehash(self.tables)
-        return root
+        return postponed
+
+    def root_value(self) -> Any:
+        return self.values([self.root])[0]
 
     def layout(self, record: Record) -> ClassLayout:
         """Return the layout of a record's class. Raises UnsupportedState for an opaque record."""
@@ -243,6 +253,19 @@ class Thawer:
                 fill(value, items)
         elif not self.must_wait(content if style == SET else content[1::2]):  # only keys are hashed
             fill(value, self.values(content))
+
+
+FastThawer = Thawer
+if native.is_built():
+    from roamcheck.native.extension import ThawerCore
+
+    class NativeThawer(ThawerCore, Thawer):
+        """Thaws common values in native code, and all others with the methods of `Thawer`."""
+
+        marks = UNBUILT, BUILDING
+        class_layout = staticmethod(class_layout)
+
+    FastThawer = NativeThawer
 
 
 def set_attributes(value: Any, layout: ClassLayout, parts: Iterable[tuple[str, Any]]) -> None:

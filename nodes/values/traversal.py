@@ -18,6 +18,8 @@ from functools import lru_cache
 from types import FunctionType
 from typing import Any
 
+from roamcheck import native
+
 from .adapters import FRAMES
 from .class_layout import ClassLayout
 from .forms import (
@@ -63,10 +65,10 @@ def run_freezer(
     value: object, references: References, options: FreezeOptions
 ) -> tuple[Freezer, Form]:
     """Freeze a value, and do so again if the `__dict__` of some object turns out to be shared."""
-    freezer = Freezer(references, options)
+    freezer = FastFreezer(references, options)
     form = freezer.run(value)
     if shared := freezer.shared_dicts():
-        freezer = Freezer(references, replace(options, shared_dicts=shared))
+        freezer = FastFreezer(references, replace(options, shared_dicts=shared))
         form = freezer.run(value)
     return freezer, form
 
@@ -330,7 +332,7 @@ class Freezer:
 
     def object_ranks(self, keys: Collection[Any]) -> list[Any]:
         """Rank objects by their forms, and equal ones by what else refers to their parts."""
-        freezers = [Freezer(self.references, self.options, (*self.outer, self)) for _ in keys]
+        freezers = [self.nested() for _ in keys]
         ranks = [form_bytes(freezer.run(key)) for freezer, key in zip(freezers, keys, strict=True)]
         # Only the outermost traversal breaks ties, and only if there are any.
         if self.outer or len(set(ranks)) == len(ranks):
@@ -345,7 +347,11 @@ class Freezer:
 
     def relative_form(self, value: object) -> bytes:
         """Encode a value, with links to the objects that have been numbered so far."""
-        return form_bytes(Freezer(self.references, self.options, (*self.outer, self)).run(value))
+        return form_bytes(self.nested().run(value))
+
+    def nested(self) -> Freezer:
+        """Return a traversal for a sort key."""
+        return type(self)(self.references, self.options, (*self.outer, self))
 
 
 def is_container(layout: ClassLayout) -> bool:
@@ -367,3 +373,15 @@ def are_names(keys: tuple[Any, ...]) -> bool:
 def shared_names(names: tuple[str, ...], is_sorted: bool) -> tuple[str, ...]:
     """Return one tuple for all the records that have these attributes, to save memory."""
     return tuple(map(str.__str__, sorted(names) if is_sorted else names))
+
+
+FastFreezer = Freezer
+if native.is_built():
+    from roamcheck.native.extension import FreezerCore
+
+    class NativeFreezer(FreezerCore, Freezer):
+        """Freezes common values in native code, and all others with the methods of `Freezer`."""
+
+        shared_names = staticmethod(shared_names)
+
+    FastFreezer = NativeFreezer

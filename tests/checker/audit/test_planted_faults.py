@@ -96,11 +96,13 @@ def freezing_rounds_a_counter_down(patch):
         stored = original(*args)
         return stored | {"count": min(stored["count"], 1)} if "count" in stored else stored
 
+    patch.setattr(traversal, "FastFreezer", traversal.Freezer)
     wrap(patch, traversal.Freezer, "attributes", attributes)
     return told(Counter(), 1, 2, 3, always=[is_not_full])
 
 
 def freezing_takes_true_for_one(patch):
+    patch.setattr(traversal, "FastFreezer", traversal.Freezer)
     patch.setattr(traversal, "TRUE", 1)
     return told(Typed(), "number", "flag", always=[is_a_number])
 
@@ -110,6 +112,7 @@ def freezing_drops_the_end_of_a_message(patch):
         terms = original(freezer, value, *args)
         return terms[:-1] if value == ["a", "x"] else terms
 
+    patch.setattr(traversal, "FastFreezer", traversal.Freezer)
     wrap(patch, traversal.Freezer, "content", content)
     return told(Log(), ["a", "x"], always=[has_no_x])
 

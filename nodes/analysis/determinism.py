@@ -1,25 +1,42 @@
 """Recognize code that has no hidden source of results, so that it need not always be watched.
 
-The test is a whitelist over all that a `Scan` has reached. Code that fails it takes the slow path:
-every call runs under the profile hook, and a handler runs twice.
+There are two whitelists over all that a `Scan` has reached. *Predictable* code needs the profile
+hook only on a sample of calls, unless it is a class node's. *Repeatable* code is a wider class: it
+always runs under the hook, which sees the caches that it fills and the code that it calls, but only
+a sample of its calls runs twice. All other handlers run twice on every call.
 """
 
 from __future__ import annotations
 
 import builtins
+import gc
 import io
+import sys
 from collections import deque
+from datetime import timedelta
 from dis import opmap
-from functools import cached_property, partial, partialmethod, reduce
+from functools import cached_property, partial, partialmethod, reduce, singledispatchmethod
 from itertools import islice
-from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    CodeType,
+    EllipsisType,
+    FunctionType,
+    GenericAlias,
+    MappingProxyType,
+    MethodType,
+    ModuleType,
+    SimpleNamespace,
+    UnionType,
+)
 from typing import Any
 
 from roamcheck.nodes.values.identity import SCALARS
 
-from .bytecode import global_names
+from .bytecode import global_names, imports
 from .origins import Origin, is_roamcheck, is_user_code, module_name, module_origin, top_level
-from .reachability import Scan
+from .reachability import CachedFunction, Scan
 
 PURE_MODULES = frozenset(
     {
@@ -54,6 +71,32 @@ CELL_ASSIGNMENTS = {opmap["STORE_DEREF"], opmap["DELETE_DEREF"]}
 UNFREEZING_NAMES = {"__setattr__", "__delattr__", "__dict__", "vars", "setattr", "delattr"}
 CONSTRUCTORS = ("__init__", "__post_init__", "__new__", "__setattr__", "__delattr__")
 
+# What repeatable code may use besides. Of these modules it may hold classes and functions, but no
+# instances: one such as `cmp_to_key(f)` hides a function from the scan.
+REPEATABLE_MODULES = frozenset(
+    {
+        *("array", "base64", "binascii", "cmath", "contextlib", "functools", "_functools"),
+        *("graphlib", "hmac", "ipaddress", "numbers", "pprint", "statistics", "string"),
+        *("textwrap", "types", "unicodedata"),
+    }
+)
+REPEATABLE_BUILTINS = frozenset(
+    {
+        *("ascii", "bytearray", "classmethod", "complex", "delattr", "memoryview", "object", "oct"),
+        *("property", "setattr", "staticmethod", "vars", "BaseException", "Ellipsis"),
+    }
+)
+# The scan visits the parts of these, or they have none that can be called.
+REPEATABLE_TYPES = frozenset(
+    {
+        *(bytearray, EllipsisType, SimpleNamespace, timedelta, UnionType),
+        *(CachedFunction, singledispatchmethod),
+    }
+)
+# Code may hold `sys` if it names no other member, and cannot look one up by reflection.
+HARMLESS_IN_SYS = {"byteorder", "float_info", "maxsize", "stderr", "stdout", "__doc__", "__name__"}
+REFLECTING_NAMES = {"attrgetter", "getattr", "methodcaller", "vars", "__dict__", "__getattribute__"}
+
 
 class Traits:
     """What the code in a scan may do. `update` takes in what the scan has found since."""
@@ -61,6 +104,8 @@ class Traits:
     def __init__(self, scan: Scan) -> None:
         self.scan = scan
         self.is_predictable = True  # whether all that it uses is known to be pure
+        self.is_repeatable = True  # whether it is known to be pure as far as the hook cannot tell
+        self.names: set[str] = set()  # the globals and attributes that it mentions
         self.can_unfreeze = False  # whether it may bypass `frozen=True`
         self.assigns = False  # whether it may rebind an attribute, a global or a closure variable
         self.codes_seen = 0
@@ -71,8 +116,14 @@ class Traits:
         for code, namespace in islice(scan.code.values(), self.codes_seen, None):
             if not is_generated(code):
                 self.add_code(code, namespace)
-        values = islice(scan.visited.values(), self.values_seen, None)
-        self.is_predictable = self.is_predictable and all(map(is_predictable, values))
+        if self.is_repeatable:
+            for value in islice(scan.visited.values(), self.values_seen, None):
+                if not is_predictable(value):
+                    self.is_predictable = False
+                    self.is_repeatable &= is_repeatable(value)
+        if id(sys) in scan.visited:  # judged each time, since new code brings new names
+            members = (self.names & vars(sys).keys()) - HARMLESS_IN_SYS
+            self.is_repeatable &= not members and self.names.isdisjoint(REFLECTING_NAMES)
         self.codes_seen = len(scan.code)
         self.values_seen = len(scan.visited)
 
@@ -83,9 +134,19 @@ class Traits:
         self.can_unfreeze |= bypasses_frozen and code.co_name not in CONSTRUCTORS
         self.assigns |= bypasses_frozen or not opcodes.isdisjoint(ASSIGNMENTS)
         self.assigns |= bool(code.co_freevars) and not opcodes.isdisjoint(CELL_ASSIGNMENTS)
+        self.names.update(code.co_names)
         used_builtins = (name for name in global_names(code) if name not in namespace)
-        if not opcodes.isdisjoint(UNSCANNED_LOADS) or not all(map(is_pure_builtin, used_builtins)):
+        doubtful = {name for name in used_builtins if not is_pure_builtin(name)}
+        if doubtful or not opcodes.isdisjoint(UNSCANNED_LOADS):
             self.is_predictable = False
+            # Only this use of `hash` is no more than what a set or a dict does with any object.
+            if code.co_name == "__hash__":
+                doubtful.discard("hash")
+            self.is_repeatable &= (
+                doubtful <= REPEATABLE_BUILTINS
+                and opmap["LOAD_NAME"] not in opcodes
+                and all(not level and is_pure_import(name) for name, _, level in imports(code))
+            )
 
 
 def is_generated(code: CodeType) -> bool:
@@ -98,6 +159,8 @@ def is_predictable(value: Any) -> bool:
     kind = type(value)
     if kind in CONTAINERS or kind is object or kind.__name__ in INERT_TYPES:
         return True
+    if kind is type and value.__module__ == "builtins" and value.__name__ in INERT_TYPES:
+        return True  # an IntEnum or a StrEnum leads to these classes
     if value is object or value is reduce or value is partial:
         return True
     if kind is io.TextIOWrapper:  # as in `print(..., file=stderr)`
@@ -113,6 +176,28 @@ def is_predictable(value: Any) -> bool:
     if is_user_code(definition) or is_roamcheck(definition):
         return True
     return top_level(module) in PURE_MODULES or module_origin(module) is Origin.DIAGNOSTIC
+
+
+def is_repeatable(value: Any) -> bool:
+    """Return whether repeatable code may use a value that is not predictable."""
+    kind = type(value)
+    if kind in REPEATABLE_TYPES or value is sys:
+        return True
+    if kind is GenericAlias:  # calling it calls its origin, which the scan does not visit
+        return value.__origin__ in CONTAINERS
+    if kind is MappingProxyType:  # any other mapping could compute its items
+        return [*map(type, gc.get_referents(value))] == [dict]
+    if kind is type and (value in REPEATABLE_TYPES or value is MappingProxyType):
+        return True
+    is_definition = issubclass(kind, type | ModuleType | FunctionType | BuiltinFunctionType)
+    return is_definition and module_name(value) in REPEATABLE_MODULES
+
+
+def is_pure_import(name: str) -> bool:
+    """Return whether an import statement gets a standard module that repeatable code may use."""
+    # Until the module is loaded, a file of the user's might take its place.
+    is_standard = name in sys.modules and module_origin(name) is Origin.STANDARD
+    return is_standard and (top_level(name) in PURE_MODULES or name in REPEATABLE_MODULES)
 
 
 def is_pure_builtin(name: str) -> bool:

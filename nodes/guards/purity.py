@@ -63,7 +63,7 @@ class Guards:
         """Count a call, and return whether it must run twice to show that it is deterministic."""
         self.runs = runs = self.runs + 1
         # State that was declared harmless does change, so the declaration is put to the test.
-        is_cleared = self.shared.traits.is_predictable and not self.shared.harmless
+        is_cleared = self.shared.traits.is_repeatable and not self.shared.harmless
         return not (is_cleared and runs > REPEATED_CALLS and runs % REPEAT_INTERVAL)
 
     def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:

@@ -56,6 +56,7 @@ class VariantGuards(FunctionGuards):
         # Classes and their instances are not copied, so they may lead to the originals.
         if any(map(is_original, self.shared.scan.visited.values())):
             self.shared.traits.is_predictable = False
+            self.shared.traits.is_repeatable = False
 
     def why_not_provable(self) -> str | None:
         """Return why symbolic execution would not show what the replacements do, or None."""

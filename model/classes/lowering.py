@@ -34,7 +34,7 @@ from .calls import NodeDefinition
 from .merging import Merger
 from .packets import Packer
 from .table import LocalState, LocalStateTable
-from .views import FRESH_COPIES, Views
+from .views import FRESH_COPIES, NO_POOLS, Views
 
 # A node gets a hint about dict order if it has more local states than both of these.
 MANY_STATES = 1_000
@@ -164,7 +164,7 @@ class Lowering:
         self.merger = Merger(nodes.table, branch_limits, excluded)
         # Properties reuse one copy of each node state, unless a build saw one change its copy.
         shares_copies = nodes.table.may_merge and FRESH_COPIES not in branch_limits
-        self.views = Views(nodes.packer, shares_copies)
+        self.views = Views(nodes.packer, shares_copies, has_pools=NO_POOLS not in branch_limits)
         self.inspected: object = None  # the progress at the last analysis
         original = nodes.network
         initial = [

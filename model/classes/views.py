@@ -2,6 +2,13 @@
 
 A property sees copies of the nodes, never the stored states. It is evaluated once per distinct
 value of the attributes that it reads, and on every variant of a snapshot that differs in them.
+
+A snapshot may gain a variant at any time, with another order in a dict that a property reads. The
+engines, which memoize the property by that dict, then no longer know where the snapshot occurred.
+So all snapshots of a node that look alike to the property pool their variants (`Lookalikes`), and
+each evaluation covers the pool. That may include combinations which no state has. If the result
+is the same for all, it is the same for those that occur; otherwise the model is rebuilt without
+pools, and only real combinations decide whether order matters.
 """
 
 from __future__ import annotations
@@ -13,6 +20,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.nodes.analysis.field_reads import fields_read
+from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.values.identity import PLAIN, attributes, encode_tuple, node_identity
 from roamcheck.nodes.values.snapshot import ObjectLayer, PropertyCall
 
@@ -21,6 +29,7 @@ from .packets import Packer
 from .table import LocalState, freeze_node
 
 FRESH_COPIES = "properties that change their arguments"  # a key of the branch limits
+NO_POOLS = "properties that may read dict order"  # likewise
 MAX_RESULTS = 200_000  # memoized per property
 MAX_RESTORED = 4096  # kept for further projections of the same local state
 Fields = tuple[str, ...] | None  # None: the whole node
@@ -33,6 +42,29 @@ class Projection(NamedTuple):
     has_order: bool  # whether another variant may look different
 
 
+class Lookalikes:
+    """The snapshots of one node whose first variants agree in the attributes that a property reads.
+
+    `variants` has one of their variants for each projection. `watchers` repeat the evaluations.
+    """
+
+    def __init__(self) -> None:
+        self.variants: dict[Hashable, LocalState] = {}
+        self.watchers: dict[Hashable, Callable[[], object]] = {}
+
+    def add(self, key: Hashable, state: LocalState) -> None:
+        """Add a variant under the key of its projection. May request a rebuild."""
+        if key in self.variants:
+            return
+        self.variants[key] = state
+        try:
+            for watcher in [*self.watchers.values()]:
+                watcher()
+        except BaseException:
+            del self.variants[key]  # so that it cannot pass for checked if the caller goes on
+            raise
+
+
 class Views(ObjectLayer):
     """Gives property functions live copies of class nodes, in place of the stored states.
 
@@ -42,8 +74,10 @@ class Views(ObjectLayer):
     equal except for dict order, that a merged snapshot stands for.
     """
 
-    def __init__(self, packer: Packer, shares_copies: bool) -> None:
+    def __init__(self, packer: Packer, shares_copies: bool, has_pools: bool = False) -> None:
         self.packer = packer
+        self.has_pools = has_pools
+        self.pools: dict[tuple[str, Fields, Hashable], Lookalikes] = {}  # by node and projection
         self.shares_copies = shares_copies
         self.lent: set[LocalState] = set()  # the copies that the current call has received
         self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
@@ -68,8 +102,26 @@ class Views(ObjectLayer):
     def projected_key(self, node: Any, fields: Fields) -> Hashable:
         """Return a key that snapshots share only if they agree in `fields` (None: in all)."""
         key, has_order = self.projection(node.variants[0], fields)
-        # Where variants may differ, the property must see this very snapshot, to watch it.
-        return node.digest if has_order and node.is_merged else key
+        if not (has_order and node.is_merged):
+            return key
+        # Without a pool, the property must see this very snapshot, to watch its variants.
+        return self.pool(node, fields) or node.digest
+
+    def pool(self, node: MergedSnapshot, fields: Fields) -> Lookalikes | None:
+        """Return the pool that has all variants of a snapshot, now and later, if there is one."""
+        key = self.projection(node.variants[0], fields).key
+        if not self.has_pools or isinstance(key, LocalState):  # no other snapshot looks like it
+            return None
+        if (pool := self.pools.get((node.name, fields, key))) is None:
+            pool = self.pools[node.name, fields, key] = Lookalikes()
+        if pool not in node.watchers:
+            self.add_variants(pool, node, fields)
+            node.watchers[pool] = partial(self.add_variants, pool, node, fields)
+        return pool
+
+    def add_variants(self, pool: Lookalikes, node: MergedSnapshot, fields: Fields) -> None:
+        for state in node.variants:
+            pool.add(self.projection(state, fields).key, state)
 
     def has_changed(self, before: Any, after: Any) -> bool:
         """Compare two states of a node, apart from their timers. May request a rebuild.
@@ -183,25 +235,55 @@ class ObjectProperty:
         if "net" in arguments:
             return self.with_network(arguments)
         options: list[dict[Hashable, Any]] = []  # for each argument, its variants by projection
-        ordered: list[MergedSnapshot] = []  # the arguments whose dict order the property may see
+        # For each argument, the snapshot or pool that may gain variants, or else its only key.
+        sources: list[Any] = []
         for name, node in arguments.items():
-            if type(node) is not MergedSnapshot:
-                options.append({node_identity(node): node})
-                continue
-            fields = self.fields(name, node.kind)
-            first = node.variants[0]
-            key, has_order = self.views.projection(first, fields)
-            if has_order and node.is_merged:
-                ordered.append(node)
-                options.append({self.views.projection(v, fields).key: v for v in node.variants})
-            else:
-                options.append({key: first})
-        results = [self.evaluate(arguments, options, keys) for keys in product(*options)]
-        for node in ordered:
-            if len(node.variants) > 1 and len({result is True for result in results}) > 1:
-                keep_order(node.variants[0])
-            node.watchers[self, *map(id, arguments.values())] = partial(self, arguments)
+            source, variants = self.variants(name, node, arguments)
+            sources.append(source)
+            options.append(variants)
+        results = self.evaluate_all(arguments, options, sources)
+        again = partial(self, arguments)
+        for source in sources:
+            if type(source) in (MergedSnapshot, Lookalikes):
+                source.watchers[self, *sources] = again
         return results[0]  # all variants agree on whether the property holds
+
+    def variants(
+        self, name: str, node: Any, arguments: dict[str, Any]
+    ) -> tuple[Hashable, dict[Hashable, Any]]:
+        """Return the source of an argument's variants, and those by projection, its own first."""
+        if type(node) is not MergedSnapshot:
+            return (key := node_identity(node)), {key: node}
+        fields = self.fields(name, node.kind)
+        key, has_order = self.views.projection(node.variants[0], fields)
+        if not (has_order and node.is_merged):
+            return key, {key: node.variants[0]}
+        own = {self.views.projection(state, fields).key: state for state in node.variants}
+        # Two arguments from one pool could get one object. No engine memoizes such a call by pools.
+        names = [other.name for other in arguments.values() if type(other) is MergedSnapshot]
+        if names.count(node.name) > 1 or (pool := self.views.pool(node, fields)) is None:
+            return node, own
+        return pool, own | pool.variants
+
+    def evaluate_all(
+        self, names: dict[str, Any], options: list[dict[Hashable, Any]], sources: list[Any]
+    ) -> list[bool | str]:
+        """Return the result for each choice of variants. Requests a rebuild if they disagree."""
+        varying = [s for s, variants in zip(sources, options, strict=True) if len(variants) > 1]
+        is_pooled = Lookalikes in map(type, varying)  # then some choices may occur in no state
+        try:
+            results = [self.evaluate(names, options, keys) for keys in product(*options)]
+        except (RoamcheckError, RebuildModel, MemoryError):
+            raise
+        except Exception:
+            if is_pooled:
+                raise BranchLimitExceeded(1, NO_POOLS) from None
+            raise
+        if len({result is True for result in results}) > 1:
+            if is_pooled:
+                raise BranchLimitExceeded(1, NO_POOLS)
+            keep_order(varying[0].variants[0])
+        return results
 
     def evaluate(
         self, names: dict[str, Any], options: list[dict[Hashable, Any]], keys: tuple[Hashable, ...]

@@ -2,6 +2,9 @@
 
 import pytest
 
+import roamcheck
+from roamcheck import Network, Node
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemo
 from support.class_nodes import CRASH, Program, is_violated
 
 INIT, INSERT = "self.d = {}", "self.d[m] = 1"
@@ -164,3 +167,65 @@ def test_duplicate_that_only_reorders_is_delivered(tmp_path):
         options="duplicates=1, order='any'",
     )
     assert is_violated(program.check(tmp_path))
+
+
+def two_phases(invariant):
+    """Return a node whose dict has both orders only at k = 2, after k = 0 had the same dict."""
+    return Program(
+        "self.d = dict(p=1, q=1); self.k = 0",
+        members="def actions(self): return ['keep', 'swap'] if self.k < 2 else []\n"
+        "def act(self, action):\n"
+        "    self.k += 1\n"
+        "    if self.k == 2 and action == 'swap': self.d = dict(q=1, p=1)",
+        invariant=invariant,
+    )
+
+
+def test_property_is_evaluated_once_for_nodes_with_equal_dicts(tmp_path, monkeypatch):
+    computed = []
+    compute = PredicateMemo.compute
+    monkeypatch.setattr(PredicateMemo, "compute", lambda *a: computed.append(a) or compute(*a))
+    result = two_phases("node.d['p'] == 1").check(tmp_path)
+    assert (result.ok, result.stats.states, len(computed)) == (True, 12, 1)
+
+
+def test_later_order_of_a_node_that_shared_an_evaluation_is_checked(tmp_path):
+    assert two_phases("[*node.d] == ['p', 'q']").check(tmp_path)["invariant"].trace.length == 2
+
+
+class Swapper(Node):
+    """Once `b` is ready, its dict may get either order."""
+
+    def __init__(self):
+        self.d = {"p": 1, "q": 1}
+        self.is_done = False
+
+    def receive(self, sender, message):
+        self.is_done = True
+        self.d = dict.fromkeys(self.choose(["pq", "qp"]), 1)
+
+
+class Starter(Node):
+    def __init__(self):
+        self.is_ready = False
+
+    def actions(self):
+        return [] if self.is_ready else ["go"]
+
+    def act(self, action):
+        self.is_ready = True
+        self.send("a", "go")
+
+
+def ordered_until_ready(a, b):
+    return b.is_ready or [*a.d] == ["p", "q"]
+
+
+def raises_unless_ordered(a, b):
+    return b.is_ready or 1 / ([*a.d] == ["p", "q"]) > 0
+
+
+@pytest.mark.parametrize("invariant", [ordered_until_ready, raises_unless_ordered])
+def test_order_that_matters_only_in_a_combination_that_never_occurs_stays_merged(invariant):
+    result = roamcheck.check(Network({"a": Swapper(), "b": Starter()}, always=[invariant]))
+    assert (result.ok, result.stats.states) == (True, 3)

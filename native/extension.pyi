@@ -1,5 +1,7 @@
 """The types of extension.pyx and the files that it includes."""
 
+from collections.abc import Callable, Iterable
+from types import FrameType
 from typing import Any
 
 SOURCE_DIGEST: int
@@ -19,3 +21,17 @@ class SearchLoop:
 # forms.pxi. Their attributes and methods are those of the Python classes that they speed up.
 class FreezerCore: ...
 class ThawerCore: ...
+
+# guards.pxi
+class HookFilter:
+    def __init__(
+        self,
+        hook: Callable[[FrameType, str, Any], None],
+        executed: dict[int, Any],
+        cached: dict[int, Any],
+        names: frozenset[str],
+    ) -> None: ...
+    def __call__(self, frame: FrameType, event: str, argument: Any) -> None: ...
+
+def install_hook(hook: Callable[[FrameType, str, Any], object] | None) -> None: ...
+def touched_watches(watches: Iterable[Any], unset: object) -> list[Any]: ...

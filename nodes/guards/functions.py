@@ -24,7 +24,7 @@ from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
 from .external import uses_files
 from .mutation import ACTIVE
 from .purity import Guards
-from .watches import Watch
+from .watches import Watch, touched
 
 T = TypeVar("T")
 # Code that the scan has cleared is still sampled, in case it reaches more than it names.
@@ -130,10 +130,10 @@ class FunctionGuards(Guards):
         return uses_files(name) or name == "time.sleep"
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
-        touched = [watch for watch in watches if not watch.is_untouched()]
-        if touched or self.refusal:
-            self.put_on_trial(filter(self.gets_trial, touched))
-            rest = [watch for watch in touched if watch in self.shared.scan.watches]
+        suspects = touched(watches) if watches else ()
+        if suspects or self.refusal:
+            self.put_on_trial(filter(self.gets_trial, suspects))
+            rest = [watch for watch in suspects if watch in self.shared.scan.watches]
             super().require_unchanged(rest, where, others)
 
     def gets_trial(self, watch: Watch) -> bool:
@@ -149,7 +149,7 @@ class FunctionGuards(Guards):
 
     def put_on_trial(self, watches: Iterable[Watch]) -> None:
         """Stop comparing those of the watches that show a change."""
-        for watch in [watch for watch in watches if not watch.is_untouched()]:
+        for watch in touched(watches):
             if change := self.shared.first_change([watch]):
                 path, _ = change
                 self.doubts.setdefault(path, f"{path} changes during the check")

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, location, origin_of
 from roamcheck.nodes.errors import ModelError
 
@@ -21,6 +22,8 @@ from .external import SUSPECT_NAMES, external_call, is_only_printed, uses_files
 from .shared_state import SharedState
 from .watches import Watch
 
+if native.is_built():
+    from roamcheck.native import extension
 if TYPE_CHECKING:
     from roamcheck.nodes.values.references import References
 
@@ -30,6 +33,10 @@ REPEATED_CALLS = 500
 REPEAT_INTERVAL = 32
 ALIASES = dict.fromkeys(("os.putenv", "os.unsetenv"), "os.environ")  # as `harmless` names them
 IMPORT_CODE = vars(sys.modules["_frozen_importlib"])["_find_and_load"].__code__
+HOOKED_NAMES = SUSPECT_NAMES | {"id"}  # of the C functions that the profile hook looks at
+Hook = Callable[[FrameType, str, Any], None]
+# Unlike `setprofile`, the native function lets the hook's filter run without a Python call.
+install_hook = extension.install_hook if native.is_built() else sys.setprofile
 
 
 class Guards:
@@ -74,7 +81,7 @@ class Guards:
         try:
             gc.disable()  # the finalizers of unrelated objects must not run under the hook
             self.is_hooked = True
-            sys.setprofile(self.make_hook(refuse))
+            install_hook(self.make_hook(refuse))
             return function()
         finally:
             sys.setprofile(None)
@@ -95,9 +102,9 @@ class Guards:
         try:
             return function(*args)
         finally:
-            sys.setprofile(hook)
+            install_hook(hook)
 
-    def make_hook(self, refuse: Callable[[str], object]) -> Callable[[FrameType, str, Any], None]:
+    def make_hook(self, refuse: Callable[[str], object]) -> Hook:
         """Return a profile hook that scans code on its first call, and refuses external calls."""
         executed = self.executed
         cached = self.shared.cached
@@ -119,6 +126,9 @@ class Guards:
                 self.shared.add_result(cached[id(frame.f_code)], function)
                 self.inspect_cache_key(frame)
 
+        # Nearly all events are of no interest, and native code can tell that faster.
+        if native.is_built():
+            return extension.HookFilter(hook, executed, cached, HOOKED_NAMES)
         return hook
 
     def inspect_cache_key(self, frame: FrameType) -> None:
@@ -251,7 +261,7 @@ def skip_frame(skipped: FrameType, finish: Callable[[], None]) -> None:
     def wait(frame: FrameType, event: str, _: object) -> None:
         if frame is skipped and event == "return":
             finish()
-            sys.setprofile(hook)
+            install_hook(hook)
 
     sys.setprofile(wait)
 

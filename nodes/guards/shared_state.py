@@ -19,7 +19,7 @@ from roamcheck.nodes.analysis.determinism import Traits
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.reachability import CachedFunction, Scan
 
-from .watches import AttributeWatch, Change, Watch
+from .watches import AttributeWatch, Change, Watch, touched
 
 if TYPE_CHECKING:
     from roamcheck.nodes.values.references import References
@@ -181,14 +181,16 @@ class SharedState:
     def is_full_comparison_due(self) -> bool:
         """Count a call, and return whether the watches outside `frequent` have their turn."""
         self.calls += 1
+        if not self.deferred:
+            return False
         # Spread over this many calls, the deferred watches add about a quarter of the budget.
         interval = MIN_INTERVAL + 4 * self.deferred_cost // COST_PER_CALL
         # Three early comparisons catch the usual mistakes without waiting for a long interval.
-        return bool(self.deferred) and (self.calls in (4, 16, 64) or not self.calls % interval)
+        return self.calls in (4, 16, 64) or not self.calls % interval
 
     def first_change(self, watches: Sequence[Watch]) -> Change | None:
         """Return the first change that is not declared harmless, if any."""
-        for watch in [watch for watch in watches if not watch.is_untouched()]:
+        for watch in touched(watches):
             for path, change in watch.changes():
                 # Only this attribute is harmless, so the object's other changes still count.
                 if self.is_harmless(path) and path != watch.path:
@@ -232,7 +234,7 @@ class SharedState:
 
     def accept_changes(self, watches: Iterable[Watch]) -> None:
         """Record the current contents, and watch the objects that have been added."""
-        for watch in [watch for watch in watches if not watch.is_untouched()]:
+        for watch in touched(watches):
             watch.record()
             for path, member in watch.members():
                 if not self.is_harmless(path):

@@ -14,11 +14,13 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
+from enum import IntEnum
 from functools import cached_property, partial
 from operator import is_
 from types import CellType, GeneratorType, MappingProxyType, MemberDescriptorType, ModuleType
 from typing import Any, TypeAlias
 
+from roamcheck import native
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.values.class_layout import is_native
 from roamcheck.nodes.values.interpreter import (
@@ -26,6 +28,9 @@ from roamcheck.nodes.values.interpreter import (
     loop_indices,
     read_sealed_iterator,
 )
+
+if native.is_built():
+    from roamcheck.native import extension
 
 ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 UNSET = object()
@@ -39,6 +44,23 @@ INTERPRETER_CACHES = frozenset(
 )
 
 Change: TypeAlias = tuple[str, str]  # a path, and "old → new"
+
+
+class Shape(IntEnum):
+    """How native/guards.pxi can compare a watch without calling its `read`."""
+
+    OTHER = 0
+    MEMBERS = 1  # by iterating over the target
+    ITEMS = 2
+    ATTRIBUTES = 3  # as `vars` returns them
+    GLOBALS = 4
+
+
+# By the exact type, since a subclass may override how it is read.
+SHAPES: dict[type, Shape] = {
+    dict: Shape.ITEMS,
+    **dict.fromkeys((list, set, deque), Shape.MEMBERS),
+}
 
 
 def is_same(old: Any, new: Any) -> bool:
@@ -74,6 +96,7 @@ class Watch:
         self.target = target
         self.read = read
         self.show = show
+        self.shape = SHAPES.get(type(target), Shape.OTHER)
         self.record()
 
     def record(self) -> None:
@@ -143,6 +166,7 @@ class AttributeWatch(Watch):
     def __init__(self, path: str, target: Any, read: Callable[[Any], Mapping[str, Any]]) -> None:
         self.attributes = partial(read, target)
         super().__init__(path, target, lambda owner: read_dict(read(owner)), as_dict)
+        self.shape = Shape.ATTRIBUTES if read is vars else Shape.OTHER
 
     def is_untouched(self) -> bool:
         attributes = self.attributes()
@@ -194,6 +218,7 @@ class GlobalsWatch(AttributeWatch):
     def __init__(self, namespace: dict[str, Any]) -> None:
         self.names: dict[str, None] = {}  # the watched globals, as an ordered set
         super().__init__(str(namespace.get("__name__")), namespace, self.select)
+        self.shape = Shape.GLOBALS
 
     def select(self, namespace: dict[str, Any]) -> dict[str, Any]:
         return {name: namespace.get(name, UNSET) for name in self.names}
@@ -220,6 +245,13 @@ class GlobalsWatch(AttributeWatch):
         # `global Codec; from codec import Codec`, or a module's __getattr__, imports lazily.
         is_unbound = old is UNSET or old is None
         return not (is_unbound and callable(new) and getattr(new, "__name__", None) == name)
+
+
+def touched(watches: Iterable[Watch]) -> list[Watch]:
+    """Return the watches whose members are not all the recorded objects."""
+    if native.is_built():
+        return extension.touched_watches(watches, UNSET)
+    return [watch for watch in watches if not watch.is_untouched()]
 
 
 def read_dict(mapping: Mapping[Any, Any]) -> tuple[Any, ...]:

@@ -1,0 +1,119 @@
+"""The native parts of the guards see what the Python code sees."""
+
+import sys
+import time
+from collections import OrderedDict, deque
+from functools import cache
+from types import SimpleNamespace
+
+import pytest
+
+from roamcheck import ModelError, native
+from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.watches import AttributeWatch, GlobalsWatch, touched, watches_for
+
+pytestmark = pytest.mark.skipif(not native.is_built(), reason="needs the extension")
+
+
+class Disguised(list):
+    def __iter__(self):
+        return iter([1, 2])
+
+
+def all_watches(scope):
+    globals_watch = GlobalsWatch(scope["module"])
+    globals_watch.add("bound")
+    globals_watch.add("unbound")
+    data = [watch for name in scope["data"] for watch in watches_for(name, scope[name])]
+    return [*data, globals_watch, AttributeWatch("kind", scope["kind"], vars)]
+
+
+@pytest.mark.parametrize(
+    ("change", "count"),
+    [
+        ("pass", 0),
+        ("items.append(3); items.pop()", 0),
+        ("module['other'] = 1", 0),
+        *(
+            (change, 1)
+            for change in (
+                *("items.append(3)", "items.pop()", "items.reverse()", "items[0] = True"),
+                *("table['c'] = 3", "del table['b']", "table['b'] = 2.0"),
+                *("table['a'] = table.pop('a')", "table['c'] = table.pop('b')"),
+                *("members.add(3)", "members.clear()", "queue.rotate()", "disguised.pop()"),
+                *("ordered.move_to_end('a')", "kind.n = 1", "kind.m = 0", "del kind.n"),
+                *("module['bound'] = 1", "module['unbound'] = None", "del module['bound']"),
+                *("record.n = 1", "record.__dict__ = {'m': 0}", "del record.n"),
+            )
+        ),
+    ],
+)
+def test_the_same_watches_are_touched(change, count):
+    kind = type("Kind", (), {"n": 0})
+    record = kind()
+    record.n = 0
+    data = {
+        "items": [1, 2],
+        "table": {"a": 1, "b": 2},
+        "members": {1, 2},
+        "queue": deque([1, 2]),
+        "disguised": Disguised([1, 2]),
+        "ordered": OrderedDict(a=1, b=2),
+        "record": record,
+    }
+    scope = {**data, "data": data, "kind": kind, "module": {"bound": 0}}
+    watches = all_watches(scope)
+    exec(change, scope)
+    assert touched(watches) == [watch for watch in watches if not watch.is_untouched()]
+    assert len(touched(watches)) == count
+
+
+@cache
+def cached_list():
+    return []
+
+
+def indirect():
+    return id(indirect)
+
+
+def restores_the_hook(_):
+    hook = sys.getprofile()
+    sys.setprofile(None)
+    sys.setprofile(hook)
+    time.time()
+
+
+def refuse(reason):
+    raise ModelError(reason)
+
+
+def observations(subject):
+    cached_list.cache_clear()
+    guards = Guards([cached_list], [])
+    seen = SimpleNamespace(refusal=None)
+    try:
+        guards.run(lambda: subject(guards), refuse)
+    except ModelError as error:
+        seen.refusal = str(error)
+    seen.executed = [code for code in guards.executed.values() if code.co_filename == __file__]
+    seen.address_use = guards.address_use
+    seen.results = [watch.path for watch in guards.shared.scan.watches if "<result>" in watch.path]
+    return seen
+
+
+@pytest.mark.parametrize(
+    ("subject", "finding"),
+    [
+        (lambda _: time.time(), "refusal"),
+        (lambda guards: (guards.paused(indirect), time.time()), "refusal"),
+        (restores_the_hook, "refusal"),
+        (lambda _: indirect(), "address_use"),
+        (lambda _: cached_list(), "results"),
+    ],
+)
+def test_the_filter_hides_no_event_from_the_hook(subject, finding, monkeypatch):
+    filtered = observations(subject)
+    monkeypatch.setattr(native, "is_built", lambda: False)
+    assert observations(subject) == filtered
+    assert getattr(filtered, finding)

@@ -5,9 +5,11 @@
 # Each miss, and everything rare, calls the method that the Python loop calls.
 
 from cpython.dict cimport PyDict_GetItemWithError
+from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_New, PyTuple_SET_ITEM
+from libc.string cimport memset
 
 
 cdef inline object memo_lookup(cache, key):
@@ -41,28 +43,106 @@ cdef inline int memo_set_slot(tuple row, Py_ssize_t slot, value) except -1:
     return 0
 
 
-@cython.boundscheck(True)
-cdef bint memo_any_fails(list checks, tuple row) except -1:
-    """Return whether a row fails one of these `Check`s.
+@cython.final
+cdef class ClassColumn:
+    """A slot's `ValueClasses`, with the numbers seen so far in an array by value id."""
 
-    Building a key of value classes is cheap here, so the Python loop's sets of ids are not used.
+    cdef Py_ssize_t slot, size
+    cdef object classes
+    cdef u32* numbers  # each plus 1, so that 0 means unknown
+
+    def __init__(self, slot, classes):
+        self.slot = slot
+        self.classes = classes
+
+    def __dealloc__(self):
+        PyMem_Free(self.numbers)
+
+    @cython.boundscheck(True)
+    cdef u64 number(self, tuple row) except 0:
+        """Return the number of the class of the row's value, plus 1."""
+        cdef size_t value_id = row[self.slot]
+        cdef size_t size = 2 * value_id + 64
+        cdef u32 number
+        if value_id < <size_t>self.size and self.numbers[value_id]:
+            return self.numbers[value_id]
+        number = self.classes[value_id] + 1
+        if value_id >= <size_t>self.size:
+            grown = <u32*>PyMem_Realloc(self.numbers, size * sizeof(u32))
+            if grown == NULL:
+                raise MemoryError
+            memset(grown + self.size, 0, (size - self.size) * sizeof(u32))
+            self.numbers = grown
+            self.size = size
+        self.numbers[value_id] = number
+        return number
+
+
+cdef enum:
+    MEMO_PASSED_BITS = 10
+    MEMO_PASSED_SIZE = 1024
+
+
+@cython.final
+cdef class PassedCache:
+    """Remembers combinations of value classes that have passed one `PredicateMemo`.
+
+    A combination is packed into one word, exactly. It has one place in `passed`, and evicts
+    whichever was there. The memo answers for all others.
     """
-    cdef tuple check, column, key
-    cdef list columns
-    cdef Py_ssize_t k
+
+    cdef object memo
+    cdef list memo_columns, columns
+    cdef dict shared_columns  # by the address of their `ValueClasses`
+    cdef u64 passed[MEMO_PASSED_SIZE]  # 0 is no combination
+
+    def __init__(self, memo, shared_columns):
+        self.memo = memo
+        self.memo_columns = memo.columns
+        self.columns = []
+        self.shared_columns = shared_columns
+
+    cdef int add_columns(self) except -1:
+        """Catch up with a lazy predicate that has read further slots."""
+        for slot, classes in self.memo_columns[len(self.columns):]:
+            column = self.shared_columns.setdefault(id(classes), ClassColumn(slot, classes))
+            self.columns.append(column)
+        memset(self.passed, 0, sizeof(self.passed))
+        return 0
+
+    cdef bint fails(self, tuple row) except -1:
+        if len(self.columns) != len(self.memo_columns):
+            self.add_columns()
+        cdef Py_ssize_t count = len(self.columns)
+        cdef int bits = 63 // count if count else 0
+        cdef u64 key = 1
+        cdef u64 number
+        cdef Py_ssize_t k
+        for k in range(count):
+            number = (<ClassColumn>self.columns[k]).number(row)
+            if number >> bits:
+                return self.look_up(row)
+            key = key << bits | number
+        # Fibonacci hashing: the multiplier is 2**64 divided by the golden ratio.
+        cdef u64 place = (key * 0x9E3779B97F4A7C15ULL) >> (64 - MEMO_PASSED_BITS)
+        if self.passed[place] == key:
+            return False
+        if self.look_up(row):
+            return True
+        # If that has added columns, the next call forgets this key.
+        self.passed[place] = key
+        return False
+
+    cdef bint look_up(self, tuple row) except -1:
+        """Return `memo.fails(row)`, without calling it if the memo has the result."""
+        key = tuple([(<ClassColumn>column).number(row) - 1 for column in self.columns])
+        result = (<dict?>self.memo.results).get(key)
+        return self.memo.fails(row) if result is None else result
+
+
+cdef bint memo_any_fails(list checks, tuple row) except -1:
     for check in checks:
-        memo = check[3]
-        columns = memo.columns
-        key = PyTuple_New(len(columns))
-        for k in range(len(key)):
-            column = columns[k]
-            number = memo_lookup(column[1], row[<Py_ssize_t>column[0]])
-            Py_INCREF(number)
-            PyTuple_SET_ITEM(key, k, number)
-        fails = (<dict?>memo.results).get(key)
-        if fails is None:
-            fails = memo.fails(row)
-        if fails:
+        if (<PassedCache?>check).fails(row):
             return True
     return False
 
@@ -178,7 +258,10 @@ cdef class SearchLoop(TransitionLoop):
     """`MemoizedSearch.fire_steps` and `discover`. It is valid until the search's steps change."""
 
     cdef dict ids
-    cdef list states, fired, needs_effect, is_node_step, constraint_checks
+    cdef list states, fired, needs_effect, is_node_step
+    cdef list constraint_checks, invariant_checks  # by step: a `PassedCache` for each `Check`
+    cdef object watched  # the search's `invariant_checks` from which ours were made
+    cdef dict caches, columns
     cdef object canonical, pruned, max_states, add_origin, add_arrival
     cdef bytearray quiescent
     cdef bint declares_quiescence
@@ -198,13 +281,28 @@ cdef class SearchLoop(TransitionLoop):
         self.fired = search.fired
         self.needs_effect = search.needs_effect
         self.is_node_step = search.is_node_step
-        self.constraint_checks = search.constraint_checks
+        self.caches = {}
+        self.columns = {}
+        self.constraint_checks = self.cached(search.constraint_checks)
         self.canonical = search.canonical
         self.max_states = search.max_states
         self.add_origin = search.origin.append
         self.add_arrival = search.arrival.append
         self.quiescent = search.quiescent
         self.declares_quiescence = search.declares_quiescence
+
+    cdef list cached(self, list checks_by_step):
+        """Return the same lists with a `PassedCache` in place of each `Check`."""
+        translated = {}  # by address, since many steps share a list
+        for checks in checks_by_step:
+            if id(checks) not in translated:
+                translated[id(checks)] = [self.cache_of(check[3]) for check in checks]
+        return [translated[id(checks)] for checks in checks_by_step]
+
+    cdef PassedCache cache_of(self, memo):
+        if memo not in self.caches:
+            self.caches[memo] = PassedCache(memo, self.columns)
+        return self.caches[memo]
 
     @cython.boundscheck(True)
     def fire_steps(self, i):
@@ -258,7 +356,10 @@ cdef class SearchLoop(TransitionLoop):
         self.add_arrival(step)
         cdef bint is_quiescent = self.declares_quiescence and search.is_quiescent(row)
         self.quiescent.append(is_quiescent)
+        if search.invariant_checks is not self.watched:  # a property has been decided
+            self.watched = search.invariant_checks
+            self.invariant_checks = self.cached(self.watched)
         # Further properties apply to a quiescent state, so it gets the full check.
-        if is_quiescent or memo_any_fails(search.invariant_checks[step], row):
+        if is_quiescent or memo_any_fails(self.invariant_checks[step], row):
             search.check_state(number)
         return number

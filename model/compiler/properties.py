@@ -38,6 +38,8 @@ from .text import stable_str
 PropertyFunction = Callable[..., bool | str | None]
 RESULT_TYPES = (bool, str)
 OTHER_CLASS = Violation("the nodes have other classes in this execution")
+# Parameter names that mean one node at two moments.
+STEP_PARAMETERS = ({"before", "after"}, {"old", "new"})
 NO_MATCH = "it matches no nodes; each class parameter needs a different node of its class"
 KINDS = {
     "always": PropertyKind.EVERY_STATE,
@@ -59,9 +61,41 @@ def compile_properties(compiler: NetworkCompiler) -> Iterator[Property]:
         if kind is PropertyKind.EVERY_STEP:
             yield compiler.step_checks.properties[name]
         elif funcs:
+            for func in funcs:
+                refuse_step_property(compiler, func)
             yield make_property(compiler, name, kind, *funcs)
         else:
             yield Property(name, kind, ())
+
+
+def looks_like_step_property(compiler: NetworkCompiler, func: PropertyFunction) -> bool:
+    """Return whether a function's parameters are named like those of `every_step`."""
+    names = set(required_parameters(func))
+    return names in STEP_PARAMETERS and names.isdisjoint(compiler.nodes)
+
+
+def refuse_step_property(compiler: NetworkCompiler, func: PropertyFunction) -> None:
+    """Raise ModelError for a step property that no two nodes fit, and that would never run.
+
+    Where two nodes fit, it is a valid property of pairs, and only gets a warning.
+    """
+    if not looks_like_step_property(compiler, func):
+        return
+    parameters = required_parameters(func)
+    candidates = [nodes_of_class(compiler, kind) if kind else [] for kind in parameters.values()]
+    if all(map(has_repeats, product(*candidates))):
+        raise ModelError(
+            f"{function_label(func)}({', '.join(parameters)}) fits no two nodes;"
+            " to compare one node across a step, list it in every_step"
+        )
+
+
+def misplaced_step_properties(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
+    """Yield the properties of pairs that may be meant for `every_step`, each with a warning."""
+    for name, (kind, funcs) in declared_properties(compiler.net):
+        is_of_states = kind is not PropertyKind.EVERY_STEP
+        if is_of_states and any(looks_like_step_property(compiler, func) for func in funcs):
+            yield name, "checked on two different nodes; for one node across a step, use every_step"
 
 
 def declared_properties(net: Network) -> Iterator[tuple[str, Declaration]]:
@@ -154,7 +188,8 @@ def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
 
 
 def doubtful_pairs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Yield the leads-to properties in which two names may mean one node, each with a warning."""
+    """Yield the properties in which two names may mean one node, each with a warning."""
+    yield from misplaced_step_properties(compiler)
     for name, (kind, funcs) in declared_properties(compiler.net):
         if kind is not PropertyKind.LEADS_TO:
             continue
@@ -301,6 +336,7 @@ def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
     """Yield the properties that ask for something that they do not get, each with a warning."""
     kinds = {node_class(node) for nodes in compiler.initial_nodes for node in nodes.values()}
     ignored = {attribute for kind in kinds if issubclass(kind, Node) for attribute in kind.ignore}
+    yield from misplaced_step_properties(compiler)
     for name, (_, funcs) in declared_properties(compiler.net):
         for func in funcs:
             # Other defaults are the usual way to capture a value, as in `lambda a, b=b: ...`.

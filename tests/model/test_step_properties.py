@@ -446,3 +446,36 @@ def test_the_command_names_the_node_and_shows_both_states(model, tmp_path):
     assert run.returncode == 1
     assert "s before = Server(term=2)" in run.stdout
     assert "s after = Server(term=0)" in run.stdout
+
+
+def server_term_grows(before: Server, after: Server):
+    return after.term >= before.term
+
+
+def promoted(old: Server, new: Durable):
+    return new.term >= old.term
+
+
+@pytest.mark.parametrize("keyword", ["always", "when_quiescent", "sometimes"])
+@pytest.mark.parametrize("function", [term_grows, server_term_grows, promoted])
+def test_step_property_under_another_keyword_is_refused(keyword, function):
+    with pytest.raises(ModelError, match=r"fits no two nodes; .* list it in every_step$"):
+        check(Network({"a": Server()}, **{keyword: [function]}))
+
+
+def test_step_property_that_fits_two_nodes_is_checked_on_them_with_a_warning():
+    result = check(Network({"a": Server(), "b": Server()}, always=[server_term_grows]))
+    assert result.ok
+    assert any(warning.endswith("use every_step") for warning in result.warnings)
+
+
+def test_nodes_may_be_called_before_and_after():
+    result = check(Network({"before": Server(), "after": Server()}, always=[term_grows]))
+    assert (result.ok, [*result.warnings]) == (True, [])
+
+
+def test_property_of_pairs_still_holds_vacuously_for_one_node():
+    def agree(p: Server, q: Server):
+        return p.term == q.term
+
+    assert check(Network({"a": Server()}, always=[agree])).ok

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypedDict
 
+from roamcheck import native
 from roamcheck.nodes.errors import UsageError
 
 ENGINES = ("tabled", "reference", "spark")
@@ -20,6 +21,7 @@ ENGINES_BY_OPTION = {
     **dict.fromkeys(("max_memory", "debug", "workers", "fingerprint_bits"), ("tabled",)),
     **dict.fromkeys(("master", "conf", "partitions"), ("spark",)),
 }
+KERNEL_OPTIONS = ("checkpoint", "max_memory", "debug", "workers")  # a search in Python has none
 
 
 class EngineKeywords(TypedDict, total=False):
@@ -79,6 +81,20 @@ class EngineOptions:
             if engine not in engines and getattr(self, name) != getattr(EngineOptions(), name):
                 listed = " and --engine ".join(engines)
                 raise UsageError(f"--{name.replace('_', '-')} is an option of --engine {listed}")
+        needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
+        if needs_kernels and not native.is_built():
+            raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")
+
+    def kernel_flags(self) -> list[str]:
+        """Return the flags of the options that are set, and that only the kernels implement."""
+        return [
+            f"--{name.replace('_', '-')}"
+            for name in KERNEL_OPTIONS
+            if getattr(self, name) != getattr(EngineOptions(), name)
+        ]
+
+
+UNREDUCED = EngineOptions(reduce=False)  # as the reference explorer searches
 
 
 @dataclass(frozen=True, slots=True)

@@ -128,7 +128,7 @@ def step_groups(model: Model) -> list[StepGroup]:
     """Partition the model's steps into groups, in order.
 
     The consecutive steps for the outcomes of one action form a group. Any other step is alone, with
-    a unique key, so that it shares no memoized results.
+    a key of its own, so that it shares no memoized results with other steps.
     """
     groups = []
     first = 0
@@ -141,7 +141,8 @@ def step_groups(model: Model) -> list[StepGroup]:
             key = action.narrowed_key if is_narrowed else action.key
             groups.append(StepGroup(first, action.limit, step, action, key))
         else:
-            groups.append(StepGroup(first, 1, step, None, object()))
+            # Steps compare equal whatever they do, but bound methods compare by their object.
+            groups.append(StepGroup(first, 1, step, None, key=step.__str__))
         first += groups[-1].size
     return groups
 

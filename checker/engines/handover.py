@@ -6,8 +6,15 @@ gives the same output, on every machine.
 
 from __future__ import annotations
 
+import logging
+import sys
+from functools import cache
+
+from roamcheck import native
+
 from .memoized.engine import MemoizedSearch
 
+LOG = logging.getLogger("roamcheck")
 # The compiled engine imports NumPy and has a fixed cost per BFS level, so it pays only if many
 # states are left and the levels are wide. A long queue of unexpanded states indicates both. The
 # more states a search has found, the shorter a queue suffices.
@@ -24,11 +31,24 @@ def queue_length(search: MemoizedSearch) -> int:
     return len(search.states) - search.origin[-1]
 
 
+def hand_over() -> int | None:
+    """Return None, which hands over. Without the kernels, return a milestone that never comes."""
+    if native.is_built():
+        return None
+    note_missing_kernels()
+    return sys.maxsize
+
+
+@cache  # one command may run many searches
+def note_missing_kernels() -> None:
+    LOG.warning("note: large searches stay in Python, which is slower: %s", native.why_missing())
+
+
 def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     """Return the number of states at which to decide again, or None to hand over now."""
     states = len(search.states)
     if states * queue_length(search) >= MIN_STATES_TIMES_QUEUE:
-        return None
+        return hand_over()
     return states + DECISION_INTERVAL
 
 
@@ -38,7 +58,7 @@ def hand_over_by(search: MemoizedSearch, limit: int) -> None:
     def decide(search: MemoizedSearch) -> int | None:
         states = len(search.states)
         is_wide = queue_length(search) >= LONG_QUEUE_RATIO * states
-        return None if states >= limit or is_wide else limit
+        return hand_over() if states >= limit or is_wide else limit
 
     if search.max_states is None or search.max_states > limit:
         search.milestone = int(EARLY_DECISION_RATIO * limit)

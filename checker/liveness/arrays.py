@@ -18,6 +18,7 @@ import numpy as np
 from roamcheck.checker.engines.compiled.cycles import scc
 from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates, group_rows
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.model.interface import Model, Predicate, Value, step_input
 from roamcheck.nodes.values.identity import ExactTuple
 
@@ -60,7 +61,7 @@ class ArrayGraph(ExploredGraph):
         self.depth = depth
         self.path = path
         self.count = len(rows)
-        self.predicates = BatchPredicates(values)
+        self.predicates = BatchPredicates(PredicateMemos(values))
         self.is_fair = np.array(self.fairness.is_fair, bool)  # by step
         self.states = np.ones(len(rows), bool)  # the set of all states
         self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))

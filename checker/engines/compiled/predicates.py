@@ -81,8 +81,8 @@ class BatchPredicates:
     A *class* is a set of a slot's values that the predicate cannot tell apart.
     """
 
-    def __init__(self, values: list[Value], lock: Lock | None = None) -> None:
-        self.memos = PredicateMemos(values)
+    def __init__(self, memos: PredicateMemos, lock: Lock | None = None) -> None:
+        self.memos = memos
         self._lock = lock or Lock()
         # The class number of each value id, or -1 if it is not known yet.
         self._numbers: dict[int, Integers] = {}  # by the address of the ValueClasses that it copies

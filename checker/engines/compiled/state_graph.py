@@ -27,6 +27,7 @@ from .reduction.stubborn import Reduction
 from .storage.store import Chunk, SpillableLog, SpilledChunk
 from .storage.visited import VisitedSet
 from .tables.model_tables import Tables, tables_for
+from .tables.value_table import Memos
 from .workers import Workers
 
 BLOCK_STATES = 1 << 16  # few enough for their edges to stay in the CPU cache
@@ -45,12 +46,14 @@ class StateGraph:
         reduce: bool,
         folder: Path | None,
         previous: StateGraph | None = None,
+        memos: Memos | None = None,
     ) -> None:
         """Create an empty graph for a search on `workers` threads.
 
         `wide` selects 128-bit fingerprints and `reduce` partial-order reduction. Spilled data goes
         to `folder`, or to the temporary folder if that is None. The memo tables and the start time
-        of `previous`, an earlier search of the same model, are reused.
+        of `previous`, an earlier search of the same model, are reused. Otherwise new tables are
+        built on `memos`.
         """
         assert len(model.steps) < 1 << 16, "steps are numbered with 16 bits"
         self.began: float = monotonic() if previous is None else previous.began
@@ -61,7 +64,7 @@ class StateGraph:
         self.split = self.threads.split
         views = 2 if workers > 1 else 1  # a committing thread needs its own view of the tables
         self.tables: Tables = (
-            tables_for(model, wide, views) if previous is None else previous.tables
+            tables_for(model, memos, wide, views) if previous is None else previous.tables
         )
         self.width = self.tables.width  # 64-bit words per fingerprint
         self.reduction: Reduction | None = None

@@ -23,7 +23,7 @@ from itertools import chain, groupby
 from operator import attrgetter, getitem, itemgetter
 from typing import Any, NamedTuple, NoReturn, TypeVar, cast
 
-from roamcheck.model.effects import Effect, StepGroup, step_groups
+from roamcheck.model.effects import Effect, Effects, StepGroup, step_groups
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -54,6 +54,13 @@ class ValueCache(dict[int, T]):
         return result
 
 
+class AppendCache(ValueCache[int]):
+    """Maps the id of a slot's value to its id after `messages` have been appended."""
+
+    __slots__ = ("messages",)
+    messages: tuple[SlotItem, ...]
+
+
 class Precondition(NamedTuple):
     """A step's conditions on slots outside its footprint."""
 
@@ -70,6 +77,7 @@ Reactions = dict[Hashable, tuple[Reaction, ...]]  # by the values read; empty if
 # Placeholders for the table of a case.
 NEVER_ENABLED: Reactions = {}  # but its guards are still checked
 BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
+NO_REACTION = Disabled("the action has this outcome")
 
 
 @dataclass(slots=True)
@@ -129,6 +137,12 @@ def memoize(
     return MemoizedFunction(reads, function, projection(reads))
 
 
+def table_key(group: StepGroup, footprint: Footprint, message: str) -> Hashable:
+    """Return the key of an action's table of reactions to the message with this identity."""
+    accesses = footprint.takes, footprint.reads, footprint.appends, footprint.emptiness_only
+    return group.key, accesses, message
+
+
 def make_precondition(step: Step) -> Precondition | None:
     """Return the step's precondition with empty caches, or None if it has none."""
     if not step.only_when_quiescent and not step.guards:
@@ -156,9 +170,12 @@ class MemoTables:
         # A channel's value id -> the identity of its first message, and the id of the rest.
         self.channels: dict[int, tuple[str, int]] = {}
         # (slot, identity of the appended messages) -> a map from the slot's old id to its new one.
-        self.append_results: dict[tuple[Slot, str], ValueCache[int]] = {}
+        self.append_results: dict[tuple[Slot, str], AppendCache] = {}
         # (action, accessed slots, message) -> the table of reactions that such cases share.
         self.reactions: dict[Hashable, Reactions] = {}
+        # (address of such a table, key) -> the effects, if one says that its step stays disabled.
+        # Reactions omit that, but the compiled engine's reduction needs it.
+        self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
         # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
         self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
         self.index_steps(model)
@@ -366,8 +383,7 @@ class MemoTables:
             self.channels[channel] = message, tail
         else:
             return None
-        accesses = takes, footprint.reads, footprint.appends, footprint.emptiness_only
-        table = self.reactions.setdefault((action.group.key, accesses, message), {})
+        table = self.reactions.setdefault(table_key(action.group, footprint, message), {})
         is_conditional = action.precondition is not None or action.budget is not None
         return action, is_conditional, footprint, self.key_function(footprint), table, takes, tail
 
@@ -409,7 +425,7 @@ class MemoTables:
             # Raises BranchLimitExceeded if the model has fewer steps than outcomes.
             action.group.require_steps(len(effects))
         # The only outcome is disabled, which is cached as no reactions.
-        elif type(effects[0]) is Disabled:
+        elif type(effects[0]) is Disabled and not effects[0].permanent:
             return table.setdefault(key, ())
         reactions = []
         for choice, effect in enumerate(effects):
@@ -418,6 +434,8 @@ class MemoTables:
                     reactions.append(self.make_reaction(choice, effect))
                 elif isinstance(effect, Exception):
                     raise effect.with_traceback(None)
+                elif effect.permanent:
+                    self.permanent_effects[id(table), key] = effects
             except Exception as error:  # the earlier outcomes fire first
                 raising_append = (0, ValueCache[int](partial(reraise, error)))
                 return (*reactions, (choice, (), (raising_append,)))
@@ -434,11 +452,35 @@ class MemoTables:
         appends = []
         for slot, messages in effect.sends:
             if (appended := self.append_results.get(key := (slot, identity(messages)))) is None:
-                appended = self.append_results[key] = ValueCache(
+                appended = self.append_results[key] = AppendCache(
                     partial(self.append, slot, messages)
                 )
+                appended.messages = messages
             appends.append((slot, appended))
         return choice, tuple(changes), tuple(appends)
+
+    def known_effects(
+        self, group: StepGroup, footprint: Footprint, head: SlotItem | None, row: Row
+    ) -> Effects | None:
+        """Return the memoized result of `group.evaluate` in state `row`, or None if there is none.
+
+        The reasons why outcomes are disabled may be lost, but not whether they are permanent.
+        """
+        message = identity(footprint.message if footprint.takes is None else head)
+        if not (table := self.reactions.get(table_key(group, footprint, message))):
+            return None
+        key = self.key_function(footprint)(row)
+        if (reactions := table.get(key)) is None:
+            return None
+        if (id(table), key) in self.permanent_effects:
+            return self.permanent_effects[id(table), key]
+        effects: list[Effect | Disabled] = [NO_REACTION] * group.size
+        for choice, changes, appends in reactions:
+            effects[choice] = Effect(
+                writes=[(slot, self.values[value_id]) for slot, value_id in changes],
+                sends=[(slot, cast("AppendCache", cache).messages) for slot, cache in appends],
+            )
+        return effects
 
     def append(self, slot: Slot, messages: tuple[SlotItem, ...], value_id: int) -> int:
         """Return the id of a slot's value after appending `messages`."""

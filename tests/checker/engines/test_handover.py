@@ -9,9 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import ALL, Network, check
-from roamcheck.checker.engines import handover
+from roamcheck import ALL, Network, check, load, native
+from roamcheck.checker.engines import auto, handover, reference
+from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.model.compiler.steps import DISTINCT_MESSAGES
+from roamcheck.model.effects import StepGroup
+from roamcheck.model.interface import Predicate, Property, PropertyKind
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.values.identity import identity
 from support.toys import TwoPhase, counter
 
 
@@ -85,6 +91,93 @@ def test_wide_search_hands_over_at_a_fixed_count(toy_rule):
 
 def test_deep_narrow_search_stays_in_python(toy_rule):
     assert states_at_hand_over(counter(1000)) is None
+
+
+@pytest.fixture
+def early_hand_over(monkeypatch):
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
+    monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0)
+
+
+@pytest.fixture
+def evaluations(monkeypatch):
+    """Return the list of the inputs on which any engine evaluates a step."""
+    inputs, evaluate = [], StepGroup.evaluate
+
+    def record(group, footprint, head, values):
+        inputs.append((group.key, footprint.reads, identity((footprint.message, head, *values))))
+        return evaluate(group, footprint, head, values)
+
+    monkeypatch.setattr(StepGroup, "evaluate", record)
+    return inputs
+
+
+def test_hand_over_repeats_no_step(early_hand_over, evaluations):
+    model = TwoPhase(3).model()
+    result = auto.explore(model)
+    assert result.collision_bound  # so the kernels have run
+    assert len(evaluations) == len(set(evaluations)) > 0
+    assert result.counts == reference.explore(model).counts
+
+
+@pytest.mark.parametrize("order", ["fifo", "any"])
+def test_hand_over_repeats_no_handler_of_a_network(order, early_hand_over, evaluations):
+    network = Network({"sender": Sender(), "receiver": Receiver()}, order=order, losses=1)
+    limits = {"timeout": 4, "deliver": 4, DISTINCT_MESSAGES: 4}
+    result = load(network).with_branch_limits(limits).with_model(auto.explore)
+    assert result.collision_bound
+    assert len(evaluations) == len(set(evaluations)) > 0
+
+
+@pytest.mark.parametrize("reads", [(0,), (0, 3), (0, 2, 3)], ids=len)
+def test_hand_over_repeats_no_predicate(reads, early_hand_over):
+    inputs = []
+    predicate = Predicate(reads, lambda values: inputs.append(identity(values)))
+    model = TwoPhase(3).model(Property("recorded", PropertyKind.EVERY_STATE, (predicate,)))
+    assert auto.explore(model).collision_bound
+    assert len(inputs) == len(set(inputs)) > 0
+
+
+@pytest.mark.integration
+def test_adopted_steps_reduce_a_scenario_as_new_ones_do(monkeypatch):
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2_000)
+    model = load("peers-c").with_model(lambda model: model)
+    adopted = auto.explore(model, reduce=True)
+    assert adopted.reductions
+    assert adopted.counts == compiled.explore(model, reduce=True).counts
+
+
+@pytest.fixture
+def no_extension(monkeypatch):
+    monkeypatch.setattr(native, "_problem", "it is not built")
+    handover.note_missing_kernels.cache_clear()
+
+
+def test_large_search_without_the_extension_says_so_once(early_hand_over, no_extension, caplog):
+    model = TwoPhase(3).model()
+    for reduce in (False, True):
+        result = auto.explore(model, reduce=reduce)
+        assert not result.collision_bound
+        assert result.counts == reference.explore(model).counts
+    (note,) = caplog.messages
+    assert note.endswith("stay in Python, which is slower: it is not built")
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"workers": 2},
+        {"max_memory": 1 << 30},
+        {"checkpoint": "x"},
+        {"debug": True},
+        {"engine": "spark"},
+    ],
+    ids=str,
+)
+def test_option_that_needs_the_kernels_is_refused_without_them(options, no_extension):
+    flag = next(iter(options)).replace("_", "-")
+    with pytest.raises(UsageError, match=f"^--{flag}.* is unavailable: it is not built$"):
+        check(Network({"sender": Sender(), "receiver": Receiver()}), **options)
 
 
 @pytest.mark.integration

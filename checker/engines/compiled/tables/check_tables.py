@@ -17,7 +17,7 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels.expand import HOLDS_BITS
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
-from roamcheck.model.interface import Model, Predicate, Projection, PropertyKind, Slot, Value
+from roamcheck.model.interface import Model, Predicate, Projection, PropertyKind, Slot
 from roamcheck.nodes.violation import Violation
 
 from .column import Column
@@ -55,9 +55,9 @@ class CheckTables:
     `add_value` must be called for each value id in turn.
     """
 
-    def __init__(self, model: Model, values: list[Value], lookup: LookupTrie, lock: Lock) -> None:
-        """`values` lists the interned values by id. `lock` guards the shared trie `lookup`."""
-        self.values = values
+    def __init__(self, model: Model, memos: PredicateMemos, lookup: LookupTrie, lock: Lock) -> None:
+        """`memos` holds the values and earlier results. `lock` guards the shared trie `lookup`."""
+        self.values = memos.values
         self.lookup = lookup
         self._lock = lock
         # A row has the trie root, a range of `slots`, the property or -1, and a range of `members`.
@@ -73,7 +73,7 @@ class CheckTables:
         self.by_kind: dict[PropertyKind, list[int]] = {kind: [] for kind in PropertyKind}
         # Predicates that may read any slot bypass the kernels: (check, property, predicate).
         self.lazy: list[tuple[int, int, Predicate]] = []
-        self._memos = PredicateMemos(values)
+        self._memos = memos
         self._groups: list[CheckGroup] = []  # by check, followed by the bundles
         self._affected: dict[SlotSet, AffectedChecks] = {}  # by set of changed slots
         # The results of `trigger`: by changed slots, and the new values of the leading slots.
@@ -164,12 +164,14 @@ class CheckTables:
             self._aliases[value_id] = first
         # The number of the value's class among those of its slot.
         self.index_in_slot.append(index)
-        self.may_violate.append(self._may_violate(slot, value))
+        self.may_violate.append(self._may_violate(slot, value_id))
 
-    def _may_violate(self, slot: Slot, value: Value) -> bool:
-        """Return whether a single-slot invariant is false or raises for `value`."""
+    def _may_violate(self, slot: Slot, value_id: int) -> bool:
+        """Return whether a single-slot invariant is false or raises for this value."""
+        if not (predicates := self._single[slot]):
+            return False
         try:
-            return any(predicate.fails((value,)) for predicate in self._single[slot])
+            return self._fails(predicates, [value_id] * (slot + 1))  # only `slot` is read
         # The value may never occur in a state. If it does, the check runs again and raises.
         except Exception:
             return True
@@ -266,12 +268,13 @@ class CheckTables:
 
     def _fails(self, predicates: list[Predicate], row: Sequence[int]) -> bool:
         """Return whether a state fails any of the predicates, which read the same slots."""
-        values = tuple([self.values[row[slot]] for slot in predicates[0].reads])
         for predicate in predicates:
-            if predicate.projections is None:
-                fails = predicate.fails(values)
-            else:  # another state with the same projections may have decided it
-                fails = self._memos[predicate].fails(row)
+            memo = self._memos[predicate]
+            # Another state with the same projections, or the memoized search, may have decided it.
+            if predicate.projections is not None or memo.results:
+                fails = memo.fails(row)
+            else:  # the memo would only duplicate the trie
+                fails = predicate.fails(memo.arguments(row))
             if fails:
                 return True
         return False

@@ -12,6 +12,7 @@ from roamcheck.model.interface import Model
 
 from .lookup import LookupView
 from .step_tables import StepTables
+from .value_table import Memos
 
 COMMIT_VIEW = 1  # used by the committing thread while others expand
 
@@ -84,12 +85,13 @@ class Tables(StepTables):
         return len(self.lookup.entries)
 
 
-def tables_for(model: Model, wide: bool, views: int) -> Tables:
+def tables_for(model: Model, memos: Memos | None, wide: bool, views: int) -> Tables:
     """Return new tables, or those of the search that ended because a branch limit had to grow.
 
     The branch limit is the number of outcomes that an action has steps for. `hints.learned` is a
     dict that outlives a rebuild of the model, and keeps the latest tables. `wide` selects 128-bit
-    fingerprints, and `views` is the number of the kernels' copies of the trie.
+    fingerprints, and `views` is the number of the kernels' copies of the trie. New tables adopt
+    `memos`, those of the search that has handed over.
     """
     learned = {} if model.hints.learned is None else model.hints.learned
     tables: Tables | None = learned.pop("compiled", None)
@@ -97,12 +99,13 @@ def tables_for(model: Model, wide: bool, views: int) -> Tables:
     if (
         tables is not None
         and not tables.has_failed_outcome
+        and len(tables.slots) == len(tables.values)  # the audit may have interned more since
         and (tables.width > 1, len(tables.lookup.views)) == (wide, views)
         and only_has_more_steps(model, tables.model)
     ):
         tables.widen(model)
     else:
-        tables = Tables(model, wide, views)
+        tables = Tables(model, memos or Memos.empty(model), wide, views)
     learned["compiled"] = tables
     return tables
 

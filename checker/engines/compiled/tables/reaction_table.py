@@ -23,7 +23,7 @@ from .check_tables import CheckTables
 from .column import Column
 from .constraint_table import ConstraintTable
 from .lookup import LookupTrie
-from .value_table import Row, ValueTable
+from .value_table import Memos, Row, ValueTable
 
 
 class Causes(dict[int, Exception]):
@@ -39,9 +39,9 @@ class InternedReactions(ValueTable):
     A *reaction* is the effect of a step on one combination of inputs, in terms of value ids.
     """
 
-    def __init__(self, model: Model, wide: bool, views: int) -> None:
+    def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
         """`wide` selects 128-bit fingerprints. `views` counts the kernels' copies of the trie."""
-        super().__init__(model, wide)
+        super().__init__(model, memos, wide)
         self.lookup = LookupTrie(views)
         # By step: the first exception that it raised.
         self.causes = Causes()
@@ -54,8 +54,10 @@ class InternedReactions(ValueTable):
         self.appended = Column(np.uint32, 2)  # a slot, and the trie node that gives its new value
         self._initial_reaction: int | None = None
         self.lock = Lock()  # the expanding and committing threads both add entries
-        self.checks = CheckTables(model, self.values, self.lookup, self.lock)
-        self.batch = BatchPredicates(self.values, self.lock)
+        self.checks = CheckTables(model, memos.predicates, self.lookup, self.lock)
+        for value_id, slot in enumerate(self.slots):
+            self.checks.add_value(slot, value_id)
+        self.batch = BatchPredicates(memos.predicates, self.lock)
         self.constraints = ConstraintTable(model.constraints, self.batch)
         # Trie nodes that map a slot's old value to its new one: by slot and messages, and by group.
         self._append_nodes: dict[tuple[Slot, str], int] = {}
@@ -136,7 +138,9 @@ class InternedReactions(ValueTable):
         key = slot, identity(messages)
         if key not in self._append_nodes:
             append = self.model.layout.slots[slot].append
-            self._append_nodes[key] = self._update_node(append, messages)
+            node = self._append_nodes[key] = self._update_node(append, messages)
+            for old_id, new_id in self.memos.steps.append_results.get(key, {}).items():
+                self.lookup.put(node, old_id, new_id)
         return self._append_nodes[key]
 
     def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:

@@ -28,7 +28,7 @@ from roamcheck.nodes.values.identity import identity
 
 from .column import Column
 from .reaction_table import InternedReactions
-from .value_table import Row
+from .value_table import Memos, Row
 
 GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES = 0, 1, 2  # outcomes of `Step.guards`, as bit flags
 
@@ -50,13 +50,13 @@ class StepTables(InternedReactions):
     of an id means that the step is disabled or raises.
     """
 
-    def __init__(self, model: Model, wide: bool, views: int) -> None:
+    def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
         """Create the tables, which fill up as the kernels report missing entries.
 
         `wide` selects 128-bit fingerprints instead of 64-bit ones. `views` is the number of array
         copies of the trie: one for each thread that may update its copy while kernels read another.
         """
-        super().__init__(model, wide, views)
+        super().__init__(model, memos, wide, views)
         # By reaction: the index of the first step that had it, the id of the received message or
         # -1, and the value id in each slot that it read.
         self.operands: dict[int, tuple[int, int, dict[Slot, int]]] = {}
@@ -331,16 +331,21 @@ class StepTables(InternedReactions):
     def _evaluate(
         self, group: StepGroup, footprint: Footprint, message: int, row: Row
     ) -> list[int]:
-        """Run an action once, and return the reaction or the negative code of each step.
+        """Run an action, unless the memoized search has, and return each step's reaction or code.
 
         `message` is the id of the received message, or -1. `row` holds the state's value ids.
         """
         self.evaluated[group.first] += 1
         old = {slot: row[slot] for slot in footprint.reads}
         head = None if message < 0 else self.messages[message]
+        adopted = self.memos.steps
         try:
-            values = [self.values[row[slot]] for slot in footprint.reads]
-            effects = group.evaluate(footprint, head, values)
+            effects = None
+            if adopted.reactions:
+                effects = adopted.known_effects(group, footprint, head, tuple(row))
+            if effects is None:
+                values = [self.values[row[slot]] for slot in footprint.reads]
+                effects = group.evaluate(footprint, head, values)
             # This raises if the action has more outcomes than steps.
             group.require_steps(len(effects))
         except Exception as cause:

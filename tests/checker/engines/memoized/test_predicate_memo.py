@@ -169,7 +169,7 @@ def test_batches_match_direct_evaluation_as_values_and_reads_grow(table_bits, mo
         projections={0: None, 2: lambda n: n % 2},
     )
     values, random = [], np.random.default_rng(0)
-    batch = predicates.BatchPredicates(values)
+    batch = predicates.BatchPredicates(predicates.PredicateMemos(values))
     for count in (0, 50, 50, 100):
         values += range(len(values), 2 * len(values) + 1)
         rows = random.integers(len(values), size=(count, 3), dtype=np.uint16)

@@ -65,7 +65,9 @@ def spill_everything(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.integration
 @pytest.mark.usefixtures("spill_everything")
-@pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
+@pytest.mark.parametrize(
+    "options", [{}, {"workers": 2}, {"fingerprint_bits": 128}, {"reduce": True}], ids=str
+)
 def test_spilling_to_disk_does_not_change_the_search_result(options: dict[str, Any]) -> None:
     assert summary(compiled.explore(PEERS, max_memory=8 << 30, **options)) == summary(
         compiled.explore(PEERS, **options)
@@ -135,7 +137,9 @@ def explore_with_resumes(
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("options", [{}, {"workers": 2}, {"wide": True}, {"reduce": True}], ids=str)
+@pytest.mark.parametrize(
+    "options", [{}, {"workers": 2}, {"fingerprint_bits": 128}, {"reduce": True}], ids=str
+)
 def test_resumed_search_matches_uninterrupted_search(
     options: dict[str, Any], tmp_path: Path
 ) -> None:

@@ -150,21 +150,6 @@ def print_violations(file: str, tree: ast.AST) -> Iterator[str]:
         )
 
 
-def kernel_violations(file: str, tree: ast.AST) -> Iterator[str]:
-    """Kernels may depend only on their own folder, whose hash invalidates the compiled code."""
-    compiled = file.startswith("checker/engines/compiled/kernels/")
-    for module in imports(tree, package_of(file)):
-        if not compiled and within(module, "numba", "llvmlite"):
-            yield f"{file} imports {module}"
-        if (
-            compiled
-            and within(module, "roamcheck")
-            and not within(module, "roamcheck.checker.engines.compiled.kernels")
-            and file != "checker/engines/compiled/kernels/jit.py"
-        ):
-            yield f"{file} imports {module}"
-
-
 def pubsub_import_violations(file: str, tree: ast.AST) -> Iterator[str]:
     """Inside checker/, the engines and the pipeline know nothing of the papers."""
     if file.startswith("checker/") and not file.startswith(PUBSUB_USERS):
@@ -183,7 +168,6 @@ RULES: tuple[Callable[[str, ast.AST], Iterator[str]], ...] = (
     layer_violations,
     purity_violations,
     print_violations,
-    kernel_violations,
     pubsub_import_violations,
     input_kind_violations,
 )
@@ -235,7 +219,7 @@ def test_third_party_library_is_imported_only_by_its_designated_packages(library
 
 def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
     script = (
-        "import sys, roamcheck.app.cli, roamcheck.app.report; print({'numba', 'numpy',"
+        "import sys, roamcheck.app.cli, roamcheck.app.report; print({'numpy',"
         " 'networkx', 'z3', 'pyspark'} & {*sys.modules})"
     )
     assert (
@@ -309,12 +293,6 @@ def test_no_tracked_file_contains_a_machine_path() -> None:
         (print_violations, "spec/state.py", "print()"),
         (print_violations, "checker/engines/reference.py", "from sys import stderr"),
         (print_violations, "checker/traces/replay.py", "click.echo('')"),
-        (kernel_violations, "checker/engines/compiled/search.py", "from numba import njit"),
-        (
-            kernel_violations,
-            "checker/engines/compiled/kernels/rows.py",
-            "from roamcheck.checker.engines.compiled.storage.store import Chunk",
-        ),
         (pubsub_import_violations, "checker/check.py", "from . import pubsub"),
         (pubsub_import_violations, "checker/traces/export.py", "from ..pubsub.labels import x"),
         (input_kind_violations, "app/api.py", "loader.is_python(target)"),
@@ -354,11 +332,6 @@ def test_architecture_rule_rejects_a_violating_source(
             "from pathlib import Path\ntext = open(name)",
         ),
         (print_violations, "app/report.py", "print()"),
-        (
-            kernel_violations,
-            "checker/engines/compiled/kernels/rows.py",
-            "from .kernels import look",
-        ),
         (pubsub_import_violations, LOADER, "from .pubsub import system"),
         (pubsub_import_violations, "checker/pubsub/system.py", "from . import labels"),
         (

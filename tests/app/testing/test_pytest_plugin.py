@@ -375,7 +375,7 @@ def test_unused_plugin_imports_no_heavy_modules(scenario):
     scenario.makepyfile("""
         import sys
         def test_it():
-            heavy = ("numpy", "numba", "rich", "click", "networkx")
+            heavy = ("numpy", "rich", "click", "networkx")
             loaded = [name for name in sys.modules if name.split(".")[0] in heavy]
             ours = [name for name in sys.modules if name.startswith("roamcheck.")]
             assert loaded == []

@@ -16,11 +16,15 @@ from typing import NamedTuple
 import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels.arrays import I64, U8, U16, U32, Integers, Mask
-from roamcheck.checker.engines.compiled.kernels.expand import APPENDS, CHANGES, TAKES
-from roamcheck.checker.engines.compiled.kernels.graph import write_selected_edges
-from roamcheck.checker.engines.compiled.kernels.visited import UNKNOWN_REACTION
 from roamcheck.checker.engines.compiled.state_graph import StateGraph
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
+from roamcheck.native.extension import (
+    APPENDS,
+    CHANGES,
+    TAKES,
+    UNKNOWN_REACTION,
+    write_selected_edges,
+)
 
 from . import scc
 

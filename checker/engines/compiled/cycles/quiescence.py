@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterator
 import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels.arrays import U8
-from roamcheck.checker.engines.compiled.kernels.expand import IS_FAIR, IS_NODE_STEP
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates
 from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.liveness.properties import LIVENESS, Path, finite_counterexample
 from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.native.extension import IS_FAIR, IS_NODE_STEP
 
 
 class QuiescenceChecker:

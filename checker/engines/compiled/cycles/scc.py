@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 
 from roamcheck.checker.engines.compiled.kernels.arrays import I32, I64, U8, U16, U32, Integers
-from roamcheck.checker.engines.compiled.kernels.graph import (
+from roamcheck.native.extension import (
     find_components,
     list_sources,
     trim_sinks,
@@ -100,6 +100,7 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
     if (source[1:] < source[:-1]).any():
         order = np.argsort(source, kind="stable")
         source, target = source[order], target[order]
+    source = np.ascontiguousarray(source, np.uint32)
     # By state: its 1-based index in `states`, which lists the live sources, or 0.
     position = np.zeros(len(alive), np.int32)
     states = np.empty(len(source), np.int64)
@@ -108,11 +109,13 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
     return _cyclic(states[:count], source, target)
 
 
-def induced_edges(source: Integers, target: Integers, position: Integers) -> tuple[I32, I32, U32]:
+def induced_edges(source: Integers, target: Integers, position: I32) -> tuple[I32, I32, U32]:
     """Select the edges between states that have a 1-based `position`.
 
     Returns their endpoints as 0-based positions, and their indices in the input.
     """
+    source = np.ascontiguousarray(source, np.uint32)
+    target = np.ascontiguousarray(target, np.uint32)
     new_source = np.empty(len(source), np.int32)
     new_target = np.empty(len(source), np.int32)
     indices = np.empty(len(source), np.uint32)
@@ -134,7 +137,7 @@ def successor_ids(graph: BlockGraph, states: Integers) -> Integers:
     parts = [np.empty(0, np.uint32)]
     for block in graph.blocks(False):
         lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
-        local_ids = states[lo:hi] - block.first
+        local_ids = states[lo:hi].astype(np.int64) - block.first
         parts.append(np.empty(int(block.degree[local_ids].sum()), np.uint32))
         write_successors(local_ids, edge_offsets(block.degree), block.edges, parts[-1])
     return np.concatenate(parts)
@@ -148,7 +151,7 @@ def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> t
     targets = [np.empty(0, np.int32)]
     for block in graph.blocks(False):
         lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
-        local_ids = states[lo:hi] - block.first
+        local_ids = states[lo:hi].astype(np.int64) - block.first
         source = np.empty(int(block.degree[local_ids].sum()), np.int32)
         target = np.empty_like(source)
         count = write_block_edges(
@@ -167,12 +170,12 @@ def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> t
     return source[order], target[order]
 
 
-def edge_offsets(degree: U16) -> Integers:
+def edge_offsets(degree: U16) -> I64:
     """Return the compressed-sparse-row offsets for the given out-degrees."""
     return np.concatenate([np.zeros(1, np.int64), np.cumsum(degree, dtype=np.int64)])
 
 
-def components_among(offsets: Integers, target: I32, states: Integers) -> I64:
+def components_among(offsets: I64, target: I32, states: Integers) -> I64:
     """Return the SCC id of each of `states`, in the subgraph that they induce.
 
     The graph is in compressed sparse rows. A target may be one past the last state.
@@ -189,7 +192,8 @@ def components_among(offsets: Integers, target: I32, states: Integers) -> I64:
 
 def components(source: Integers, target: Integers, states: int) -> I64:
     """Return the SCC id of each state. The edges must be sorted by source."""
-    label = np.full(states, -1)
+    target = np.ascontiguousarray(target, np.int32)
+    label = np.full(states, -1, np.int64)
     offsets = np.zeros(states + 1, np.int64)
     np.cumsum(np.bincount(source, minlength=states), out=offsets[1:])
     find_components(offsets, offsets.copy(), target, label, np.zeros((4, states), np.int32))

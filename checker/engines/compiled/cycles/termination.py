@@ -14,18 +14,18 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.expand import BatchExpander
 from roamcheck.checker.engines.compiled.kernels.arrays import I64, U8, Integers, Mask, StateVectors
-from roamcheck.checker.engines.compiled.kernels.graph import (
-    mark_fair_sccs,
-    renumber_sccs,
-    write_protocol_edges,
-)
-from roamcheck.checker.engines.compiled.kernels.visited import UNKNOWN_REACTION
 from roamcheck.checker.engines.compiled.reconstruct import rebuild, select_states, successors
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.liveness.arrays import ArrayGraph
 from roamcheck.checker.liveness.edge_arrays import EdgeArrays
 from roamcheck.checker.liveness.properties import LivenessResult, Path, check_liveness
 from roamcheck.model.interface import Model, PropertyKind, StepKind
+from roamcheck.native.extension import (
+    UNKNOWN_REACTION,
+    mark_fair_sccs,
+    renumber_sccs,
+    write_protocol_edges,
+)
 
 from . import cycle_candidates, scc
 
@@ -116,11 +116,11 @@ def classify_cycles(
     fair = np.ones(count, bool)
     mark_fair_sccs(
         label,
-        edges.source,
-        edges.target,
-        edges.step,
-        serves,
-        rows,
+        np.ascontiguousarray(edges.source, np.int32),
+        np.ascontiguousarray(edges.target, np.int32),
+        np.ascontiguousarray(edges.step, np.uint16),
+        serves.astype(np.int64),
+        np.ascontiguousarray(rows),
         busy,
         always_busy,
         served,
@@ -270,4 +270,4 @@ def components(edges: ProtocolEdges, group: Mask) -> tuple[I64, int]:
     # A state is on a cycle if its SCC has several states, or if it has a self-loop.
     cyclic = np.bincount(labels)[labels] > 1
     cyclic[edges.source[edges.source == edges.target]] = True
-    return labels, renumber_sccs(labels, cyclic, np.full(len(group), -1))
+    return labels, renumber_sccs(labels, cyclic, np.full(len(group), -1, np.int64))

@@ -5,11 +5,11 @@ from __future__ import annotations
 import numpy as np
 
 from roamcheck.checker.engines.compiled.candidates import Candidates
-from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.kernels.arrays import I32, U16, Integers, StateVectors
 from roamcheck.checker.engines.system_memory import available
 from roamcheck.checker.liveness.edge_arrays import EdgeArrays
 from roamcheck.model.interface import Model
+from roamcheck.native import extension as kernels
 
 from .store import Chunk, byte_view
 
@@ -107,7 +107,7 @@ def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) 
     end = int((start + size).max(initial=0))
     labels = candidates.step[:end].astype(np.int32)
     degree = np.empty(rows, np.uint16)
-    visited.write_edges(
+    kernels.write_edges(
         all_steps,
         candidates.target,
         candidates.step,

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from roamcheck.checker.engines.compiled.kernels.arrays import U32
-from roamcheck.checker.engines.compiled.kernels.visited import ShardAddresses, rehash_shard
+from roamcheck.native.extension import ShardAddresses, rehash_shard
 
 from .store import anonymous_file, read, write
 

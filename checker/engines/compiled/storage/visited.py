@@ -1,4 +1,4 @@
-"""The visited set, which maps fingerprints to state ids. See `kernels/visited.py`.
+"""The visited set, which maps fingerprints to state ids. See `native/kernels/visited.pxi`.
 
 New states must get their ids in the order of the batch's candidates. While all shards are in
 memory, one thread inserts in that order. Once shards have spilled, a batch is inserted in several
@@ -16,8 +16,8 @@ from typing import Any
 import numpy as np
 
 from roamcheck.checker.engines.compiled.candidates import Candidates
-from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.kernels.arrays import I64, Mask
+from roamcheck.native import extension as kernels
 
 from .shard import Shard, shard_addresses
 
@@ -26,7 +26,7 @@ class VisitedSet:
     """A hash table sharded by fingerprint. `starmap` runs tasks on the worker threads."""
 
     def __init__(self, width: int, folder: Path | None, starmap: Callable[..., list[Any]]) -> None:
-        self.shards = [Shard(width, folder) for _ in range(visited.SHARDS)]
+        self.shards = [Shard(width, folder) for _ in range(kernels.SHARDS)]
         self.starmap = starmap
 
     def insert(
@@ -57,7 +57,7 @@ class VisitedSet:
         while row < rows:  # the kernel returns early when a shard is full
             vacancies = np.array([shard.vacancies for shard in self.shards])
             before = vacancies.copy()
-            row, new_count = visited.insert(
+            row, new_count = kernels.insert_candidates(
                 shard_addresses(self.shards),
                 vacancies,
                 candidates.fingerprints,
@@ -92,7 +92,7 @@ class VisitedSet:
         candidates.is_provisional = True
         size = candidates.size[:rows].astype(np.int64)
         first_rank = np.cumsum(size) - size  # by row: the successors of all earlier rows
-        resident = [index for index in range(visited.SHARDS) if index not in spilled]
+        resident = [index for index in range(kernels.SHARDS) if index not in spilled]
         counts = self._insert_into(candidates, ranges, first_rank, base, shard_ids=resident)
         for index in spilled:
             shard = self.shards[index]
@@ -104,7 +104,7 @@ class VisitedSet:
         new_count = int(counts.sum())
         new_before_range = (np.cumsum(counts) - counts).tolist()
         self.starmap(
-            visited.assign_ids,
+            kernels.assign_ids,
             [
                 (
                     addresses,
@@ -126,7 +126,7 @@ class VisitedSet:
             ],
         )
         # The spilled shards still hold provisional ids. Correct them when they are next loaded.
-        shard_of = candidates.fingerprints[candidates.new[:new_count], 0] >> visited.SHARD_SHIFT
+        shard_of = candidates.fingerprints[candidates.new[:new_count], 0] >> kernels.SHARD_SHIFT
         for index in spilled:
             added = np.flatnonzero(shard_of == index)
             self.shards[index].defer_ids(
@@ -146,9 +146,9 @@ class VisitedSet:
 
         Provisional ids for the successors of state r start at `base + first_rank[r]`.
         """
-        selected = np.zeros(visited.SHARDS, np.uint8)
+        selected = np.zeros(kernels.SHARDS, np.uint8)
         selected[shard_ids] = 1
-        rehashed = np.zeros(visited.SHARDS, np.uint8)
+        rehashed = np.zeros(kernels.SHARDS, np.uint8)
         row = [lo for lo, _ in ranges]  # by task: the next one to insert
         while todo := [task for task, (_, hi) in enumerate(ranges) if row[task] < hi]:
             addresses = shard_addresses(self.shards)
@@ -157,7 +157,7 @@ class VisitedSet:
             before = np.array([share] * len(todo))
             vacancies = before.copy()
             done = self.starmap(
-                visited.insert_concurrently,
+                kernels.insert_concurrently,
                 [
                     (
                         addresses,
@@ -187,7 +187,7 @@ class VisitedSet:
         # Growing a shard moves its entries, so the positions noted for them are stale.
         if rehashed.any():
             self.starmap(
-                visited.refresh_positions,
+                kernels.refresh_positions,
                 [
                     (
                         addresses,
@@ -207,7 +207,7 @@ class VisitedSet:
         # A state that occurs several times in the batch counts as new only at its first occurrence.
         return np.array(
             self.starmap(
-                visited.resolve_duplicates,
+                kernels.resolve_duplicates,
                 [
                     (
                         addresses,

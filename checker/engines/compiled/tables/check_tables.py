@@ -1,4 +1,4 @@
-"""Memo tables of the safety predicates, for the kernels in `kernels/predicates.py`.
+"""Memo tables of the safety predicates, for `native/kernels/predicates.pxi`.
 
 An invariant that held in a state's parent can fail only if the step changed a slot that it reads.
 Each reaction therefore lists the checks that it *triggers*, and only those are looked up.
@@ -15,9 +15,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.expand import HOLDS_BITS
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.model.interface import Model, Predicate, Projection, PropertyKind, Slot
+from roamcheck.native.extension import HOLDS_BITS
 from roamcheck.nodes.violation import Violation
 
 from .column import Column

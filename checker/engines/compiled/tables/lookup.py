@@ -8,7 +8,7 @@ from itertools import chain
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.expand import TableArrays, store_entries
+from roamcheck.native.extension import TableArrays, store_entries
 
 from .column import INITIAL_CAPACITY, Column
 

@@ -7,8 +7,8 @@ the model's pure function is then evaluated here, once. The stored results must 
 
 from __future__ import annotations
 
-from roamcheck.checker.engines.compiled.kernels.expand import TableArrays
 from roamcheck.model.interface import Model
+from roamcheck.native.extension import TableArrays
 
 from .lookup import LookupView
 from .step_tables import StepTables

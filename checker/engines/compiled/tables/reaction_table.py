@@ -13,10 +13,10 @@ from threading import Lock
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.expand import APPENDS, FAILED
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates
 from roamcheck.model.effects import Effect, StepGroup
 from roamcheck.model.interface import Model, Slot, SlotItem, Value
+from roamcheck.native.extension import APPENDS, FAILED
 from roamcheck.nodes.values.identity import identity, is_same
 
 from .check_tables import CheckTables

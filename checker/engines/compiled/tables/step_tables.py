@@ -13,7 +13,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.expand import (
+from roamcheck.model.effects import Effect, StepGroup, step_groups
+from roamcheck.model.interface import Disabled, Footprint, Model, Slot, StepKind, Value
+from roamcheck.native.extension import (
     DISABLED,
     FAILED,
     IS_FAIR,
@@ -22,8 +24,6 @@ from roamcheck.checker.engines.compiled.kernels.expand import (
     PERMANENTLY_DISABLED,
     WHOLE_VALUE,
 )
-from roamcheck.model.effects import Effect, StepGroup, step_groups
-from roamcheck.model.interface import Disabled, Footprint, Model, Slot, StepKind, Value
 from roamcheck.nodes.values.identity import identity
 
 from .column import Column

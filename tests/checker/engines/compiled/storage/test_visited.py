@@ -9,7 +9,6 @@ from typing import Any
 import numpy as np
 import pytest
 
-from roamcheck.checker.engines.compiled.kernels import visited
 from roamcheck.checker.engines.compiled.reconstruct import with_each_shard_loaded
 from roamcheck.checker.engines.compiled.search import Candidates
 from roamcheck.checker.engines.compiled.storage.shard import (
@@ -18,6 +17,7 @@ from roamcheck.checker.engines.compiled.storage.shard import (
     shard_addresses,
 )
 from roamcheck.checker.engines.compiled.storage.visited import VisitedSet
+from roamcheck.native import extension as kernels
 
 LOW_32_BITS = np.uint64(0xFFFFFFFF)
 
@@ -47,7 +47,7 @@ def batches(seed: int, width: int, clustered: bool) -> list[tuple[Any, Any]]:
 @pytest.mark.parametrize("clustered", [False, True])
 @pytest.mark.parametrize("tasks", [1, 2])
 @pytest.mark.parametrize(
-    "spilled", [(), (0, 5), range(visited.SHARDS)], ids=["resident", "partly spilled", "spilled"]
+    "spilled", [(), (0, 5), range(kernels.SHARDS)], ids=["resident", "partly spilled", "spilled"]
 )
 @pytest.mark.integration
 def test_visited_set_numbers_new_states_in_order(
@@ -82,7 +82,7 @@ def test_visited_set_numbers_new_states_in_order(
             np.arange(70_000 - n, 70_000, dtype=np.int32),
         )
         assert (
-            visited.write_edges(
+            kernels.write_edges(
                 all_steps,
                 candidates.target,
                 step,
@@ -104,7 +104,7 @@ def test_visited_set_numbers_new_states_in_order(
             [np.arange(candidates.start[r], candidates.start[r] + size[r]) for r in range(rows)]
         )
         assert (
-            reactions.tolist() == np.minimum(reaction[indices], visited.UNKNOWN_REACTION).tolist()
+            reactions.tolist() == np.minimum(reaction[indices], kernels.UNKNOWN_REACTION).tolist()
         )
         fresh = len(known) - base
         assert [bytes(candidates.fingerprints[j]) for j in candidates.new[:fresh]] == list(known)[
@@ -121,10 +121,10 @@ def test_visited_set_numbers_new_states_in_order(
                 visited_set.shards[p].spill()
     fingerprints, ids = (
         np.frombuffer(b"".join(known), np.uint64).reshape(-1, width),
-        np.full(len(known), visited.UNKNOWN),
+        np.full(len(known), kernels.UNKNOWN_STATE, np.uint32),
     )
     for shards in with_each_shard_loaded(visited_set.shards):
-        visited.find(shard_addresses(shards), fingerprints, 0, len(fingerprints), ids)
+        kernels.find_candidates(shard_addresses(shards), fingerprints, 0, len(fingerprints), ids)
     assert ids.tolist() == list(range(len(known)))
 
 
@@ -133,7 +133,7 @@ def test_visited_set_keeps_state_ids_when_it_grows_while_loading_a_shard_from_di
     # The spilled shard 0 must grow, at a time when shard 1 is nearly full.
     first, second = limit + 1, limit - 1
     fingerprints = np.random.default_rng(3).integers(0, 1 << 59, (first + second, 1), np.uint64)
-    fingerprints[first:] |= np.uint64(1) << visited.SHARD_SHIFT
+    fingerprints[first:] |= np.uint64(1 << kernels.SHARD_SHIFT)
     visited_set, n = VisitedSet(1, None, starmap), len(fingerprints)
     visited_set.shards[0].spill()
     candidates = Candidates(n, n, 1)
@@ -143,7 +143,7 @@ def test_visited_set_keeps_state_ids_when_it_grows_while_loading_a_shard_from_di
         1,
     )
     assert visited_set.insert(candidates, n, [(0, n)], 0) == n
-    ids = np.full(n, visited.UNKNOWN)
+    ids = np.full(n, kernels.UNKNOWN_STATE, np.uint32)
     for shards in with_each_shard_loaded(visited_set.shards):
-        visited.find(shard_addresses(shards), fingerprints, 0, n, ids)
+        kernels.find_candidates(shard_addresses(shards), fingerprints, 0, n, ids)
     assert ids.tolist() == list(range(n))

@@ -2,7 +2,7 @@
 # make sweep              enumerate and draw scenarios, check them on Spark, write one report; your variant: PROTOCOL=mine.py
 # make check              lint, types and the fast tests
 # make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands; then check-newest
-# make check-newest       the tests of nodes and guards on the newest supported Python, which is installed if it is missing
+# make check-newest       the tests of the extension, nodes and guards on the newest supported Python, which is installed if it is missing
 # make check-all          both, and the long sweeps
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
 # make docs               build the documentation in build/site; a broken link is an error
@@ -11,15 +11,18 @@
 #
 # The environment is .venv, made with $(PYTHON). The strict editable install links single files, so that type checkers find them; a new
 # or removed file needs the install again, which happens by itself: the stamps depend on pyproject.toml and on the list of source files.
+# They also depend on the sources of the extension, which setup.py compiles only if their contents have changed.
 
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-SOURCES := $(shell find native nodes spec model checker simulator server app \( -name '*.py' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
+NATIVE_SOURCES := $(shell find native \( -name extension.pyx -o -name '*.pxi' -o -name '*.pxd' -o -name '*.h' \) ! -name '.*' | LC_ALL=C sort)
+SOURCES := $(NATIVE_SOURCES) $(shell find native nodes spec model checker simulator server app \( -name '*.py' -o -name '*.pyi' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
 ONE_AT_A_TIME := $(shell command -v flock >/dev/null 2>&1 && echo flock $(VENV)/lock)
 PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
+INSTALL_INPUTS := $(VENV)/build-tools $(VENV)/sources $(NATIVE_SOURCES)
 COMPILE := $(BIN)/python -m compileall -q build # as pip does with packages that are not linked: the first start is as fast as the next
 
 .PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types FORCE
@@ -76,14 +79,15 @@ check-integration: $(VENV)/installed-for-work
 # Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.
 NEWEST_PYTHON := 3.15
 NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
-NEWEST_TESTS := tests/nodes tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
+NEWEST_TESTS := tests/native tests/nodes tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
 
+# A failed compilation does not fail the installation, so it is not skipped: tests/native reports it. Optimizing would take longer than it saves.
 check-newest:
 	@mkdir -p $(VENV)
 	@if { bash .ci/install-python $(NEWEST_PYTHON) '$(NEWEST)' && \
-		'$(NEWEST)/bin/python' -m pip --disable-pip-version-check --quiet install --config-settings editable_mode=strict --editable . \
+		CFLAGS=-O0 '$(NEWEST)/bin/python' -m pip --disable-pip-version-check --quiet install --config-settings editable_mode=strict --editable . \
 		$$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1; \
 	then '$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_TESTS); \
 	else echo "The tests on Python $(NEWEST_PYTHON) are skipped: $$(tail -n 1 '$(NEWEST).log'); see $(VENV)/python$(NEWEST_PYTHON).log"; fi
@@ -95,6 +99,7 @@ check-all: lint types
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check --quiet
+	$(BIN)/cython-lint $(filter-out %.h,$(NATIVE_SOURCES))
 
 types: $(VENV)/installed-for-work
 	$(BIN)/mypy -p roamcheck
@@ -115,30 +120,36 @@ install: $(VENV)/made
 	@$(MAKE) --no-print-directory $(VENV)/installed-for-work
 
 clean:
-	rm -rf $(VENV) build dist *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
+	rm -rf $(VENV) build dist native/*.so *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis
 	find . -name .git -prune -o -name __pycache__ -type d -prune -exec rm -rf {} +
 
-$(VENV)/installed-for-use: $(VENV)/made $(VENV)/sources pyproject.toml
-	@echo 'Installing roamcheck into $(VENV) …'
+$(VENV)/installed-for-use: $(INSTALL_INPUTS)
+	@echo 'Compiling roamcheck and installing it into $(VENV) …'
 	@$(PIP) $(EDITABLE) '.'
 	@$(COMPILE)
 	@touch $@
 
 # The spark extra brings a Java runtime, for machines that have none.
-$(VENV)/installed-for-sweep: $(VENV)/made $(VENV)/sources pyproject.toml
+$(VENV)/installed-for-sweep: $(INSTALL_INPUTS)
 	@echo 'Installing roamcheck with Z3, Hypothesis and Spark into $(VENV) …'
 	@$(PIP) $(EDITABLE) '.[guides,spark]'
 	@$(COMPILE)
 	@touch $(VENV)/installed-for-use $@
 
-$(VENV)/installed-for-work: $(VENV)/made $(VENV)/sources pyproject.toml
+$(VENV)/installed-for-work: $(INSTALL_INPUTS)
 	@echo 'Installing roamcheck and its tools into $(VENV) …'
-	@$(PIP) $(EDITABLE) '.[dev,guides,spark]'
+	@ROAMCHECK_EXTENSION=required $(PIP) $(EDITABLE) '.[dev,guides,spark]'
 	@$(COMPILE)
 	@touch $(VENV)/installed-for-use $(VENV)/installed-for-sweep $@
 
 $(VENV)/installed-for-docs: $(VENV)/made pyproject.toml
 	@$(PIP) install $$($(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["docs"])')
+	@touch $@
+
+# What an isolated build would install for every run.
+$(VENV)/build-tools: $(VENV)/made pyproject.toml setup.py
+	@$(PIP) install $$($(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"])')
+	@compiler=$$($(BIN)/python -B -c 'import setup; print(*setup.compiler_requirements())') && { test -z "$$compiler" || $(PIP) install $$compiler; }
 	@touch $@
 
 # The list of source files, rewritten only when it differs.
@@ -153,5 +164,4 @@ $(VENV)/made:
 	{ echo '$(PYTHON) cannot make virtual environments; on Debian and Ubuntu: apt install python3-venv' >&2; exit 2; }
 	@echo 'Making $(VENV) …'
 	@'$(PYTHON)' -m venv $(VENV)
-	@$(PIP) install 'setuptools>=77'
 	@touch $@

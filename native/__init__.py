@@ -39,7 +39,10 @@ def _load() -> str | None:
     except (ImportError, OSError) as error:
         return f"roamcheck's C extension cannot be loaded ({error}); {REINSTALL}"
     if getattr(extension, "SOURCE_DIGEST", None) != source_digest():
-        return "roamcheck's C extension is older than its sources; run make install in the checkout"
+        return (
+            "roamcheck's C extension is older than its sources; run make install, or pip install"
+            " -e again"
+        )
     return None
 
 

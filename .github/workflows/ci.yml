@@ -24,3 +24,37 @@ jobs:
           cache: pip
           cache-dependency-path: pyproject.toml
       - run: bash .ci/run
+
+  wheels:
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      # pyproject.toml lists the wheels, and how each is tested.
+      - run: pip install 'cibuildwheel>=4.3,<5' && cibuildwheel --output-dir dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: wheels-${{ matrix.os }}
+          path: dist/*.whl
+
+  sdist:
+    runs-on: ubuntu-latest
+    # This image has no C compiler, so the installation uses Zig's.
+    container: python:3.13-slim
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - run: pip install build && ROAMCHECK_EXTENSION=none python -m build --sdist
+      - run: ROAMCHECK_EXTENSION=required pip install dist/*.tar.gz
+      - run: bash .ci/test-installation
+      - uses: actions/upload-artifact@v4
+        with:
+          name: sdist
+          path: dist/*.tar.gz

@@ -1,4 +1,4 @@
-"""Hash roamcheck's own sources, to detect checkpoints and compiled code of another version."""
+"""Hash roamcheck's own sources, to detect checkpoints, sweeps and executors of another version."""
 
 from __future__ import annotations
 
@@ -9,26 +9,33 @@ from importlib.resources import files
 from importlib.resources.abc import Traversable
 
 from roamcheck import __version__
+from roamcheck.native.sources import is_source as is_native_source
 
-VERDICT_PACKAGES = ("roamcheck.nodes", "roamcheck.spec", "roamcheck.model", "roamcheck.checker")
+VERDICT_PACKAGES = (
+    "roamcheck.native",
+    "roamcheck.nodes",
+    "roamcheck.spec",
+    "roamcheck.model",
+    "roamcheck.checker",
+)
 
 
 @cache
 def digest(*packages: str) -> str:
-    """Return 16 hex digits of a SHA-256 over the packages' Python files, which may be zipped."""
+    """Return 16 hex digits of a SHA-256 over the packages' source files, which may be zipped."""
     hasher = sha256()
     for package in packages:
-        for name, content in sorted(python_files(files(package), package)):
+        for name, content in sorted(source_files(files(package), package)):
             hasher.update(f"{name} {len(content)}\n".encode() + content)
     return hasher.hexdigest()[:16]
 
 
-def python_files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
-    """Yield the path and contents of each Python file below `folder`."""
+def source_files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
+    """Yield the path and contents of each Python, Cython and C file below `folder`."""
     for entry in folder.iterdir():
         if entry.is_dir():
-            yield from python_files(entry, f"{name}/{entry.name}")
-        elif entry.name.endswith(".py"):
+            yield from source_files(entry, f"{name}/{entry.name}")
+        elif entry.name.endswith(".py") or is_native_source(entry.name):
             yield f"{name}/{entry.name}", entry.read_bytes()
 
 

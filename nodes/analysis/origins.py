@@ -14,7 +14,7 @@ MAX_PLACES = 3  # in one warning
 STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
 OWN_PACKAGES = tuple(
     f"roamcheck.{name}."
-    for name in ("app", "checker", "model", "nodes", "server", "simulator", "spec")
+    for name in ("app", "checker", "model", "native", "nodes", "server", "simulator", "spec")
 )
 # These read clocks and files and keep caches, but return nothing that a protocol acts on.
 DIAGNOSTIC_PACKAGES = frozenset(

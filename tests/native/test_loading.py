@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import native
+from roamcheck.checker.storage import sources
 
 REPORT = """
 import sys
@@ -76,3 +77,12 @@ def test_a_zip_file_for_another_python_is_explained(copy, tmp_path):
         library.rename(copy / "extension.cpython-30-other.so")
     archive = shutil.make_archive(str(tmp_path / "wheel"), "zip", copy.parents[1])
     assert "none for this Python and platform" in why_missing(archive)
+
+
+@pytest.mark.parametrize("source", ["extension.pyx", "folder/added.pxi", "folder/added.h"])
+def test_the_version_of_checkpoints_and_executors_covers_the_sources(copy, source):
+    before = sorted(sources.source_files(copy, "native"))
+    (copy / source).parent.mkdir(exist_ok=True)
+    (copy / source).write_text("changed")
+    assert sorted(sources.source_files(copy, "native")) != before
+    assert native.__name__ in sources.VERDICT_PACKAGES

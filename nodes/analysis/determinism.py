@@ -159,8 +159,6 @@ def is_predictable(value: Any) -> bool:
     kind = type(value)
     if kind in CONTAINERS or kind is object or kind.__name__ in INERT_TYPES:
         return True
-    if kind is type and value.__module__ == "builtins" and value.__name__ in INERT_TYPES:
-        return True  # an IntEnum or a StrEnum leads to these classes
     if value is object or value is reduce or value is partial:
         return True
     if kind is io.TextIOWrapper:  # as in `print(..., file=stderr)`

@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import random
 import sys
-from collections import deque
+from collections import deque, namedtuple
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cache, cached_property, partial, partialmethod, singledispatchmethod
@@ -19,9 +19,12 @@ from types import (
     FunctionType,
     GetSetDescriptorType,
     MemberDescriptorType,
+    MethodDescriptorType,
     MethodType,
     MethodWrapperType,
     ModuleType,
+    UnionType,
+    WrapperDescriptorType,
 )
 from typing import Any
 
@@ -39,6 +42,7 @@ from .bytecode import global_names, imports, nested_code
 from .origins import Origin, is_roamcheck, is_user_code, module_origin, origin_of, top_level
 
 CachedFunction: type = type(cache(len))
+TupleField: type = type(vars(namedtuple("Single", "field"))["field"])
 GLOBAL_RANDOM = vars(random)["_inst"]
 WRAPPERS: dict[type, tuple[str, ...]] = {
     staticmethod: ("__func__",),
@@ -57,6 +61,8 @@ WRAPPERS: dict[type, tuple[str, ...]] = {
     CodeType: (),
     io.TextIOWrapper: (),
 }
+# Immutable objects that classes often hold. A watch would take the slow pickle protocol.
+STATELESS = frozenset({MethodDescriptorType, TupleField, UnionType, WrapperDescriptorType})
 # Their instances are immutable, although some cache derived values in attributes.
 VALUE_MODULES = frozenset(
     {"typing", "typing_extensions", "dataclasses", "re", "pathlib", "ipaddress", "_struct"}
@@ -255,7 +261,7 @@ class Scan:
 def has_watchable_state(kind: type) -> bool:
     """Return False for the checker's objects, loggers and the like, and immutable values."""
     origins = [module_origin(base.__module__) for base in kind.__mro__]
-    if origins[0] is Origin.CHECKER or Origin.DIAGNOSTIC in origins:
+    if origins[0] is Origin.CHECKER or Origin.DIAGNOSTIC in origins or kind in STATELESS:
         return False
     return top_level(str(kind.__module__)) not in VALUE_MODULES
 

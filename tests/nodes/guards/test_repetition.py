@@ -6,7 +6,7 @@ from roamcheck.nodes.guards.purity import REPEATED_CALLS, Guards
 from roamcheck.nodes.values.references import References
 
 IMPORTS = """
-import contextlib, copy, datetime, enum, functools, os, queue, string, sys, time, types
+import collections, contextlib, copy, datetime, enum, functools, os, queue, string, sys, time, types
 from roamcheck import Node
 """
 
@@ -76,3 +76,10 @@ def test_harmless_constructs_keep_the_hook_but_not_the_second_run(module, statem
 )
 def test_code_that_may_hide_a_source_of_results_always_runs_twice(module, statement):
     assert repeats_every_call(guards_of(module, statement))
+
+
+def test_fields_of_named_tuples_take_nothing_from_the_budget_of_comparisons():
+    module = "Row = collections.namedtuple('Row', 'a b c d e')\nSEEN = [0] * 900"
+    shared = guards_of(module, "Row(*SEEN)").shared
+    assert "__main__.SEEN" in [watch.path for watch in shared.frequent]
+    assert "__main__.Row.a" not in [watch.path for watch in shared.scan.watches]

@@ -24,6 +24,11 @@ from .values.snapshot import Packet
 T = TypeVar("T")
 DEFAULT_SECONDS = 1
 CONSTRUCTION = ("__init__", "restart")
+WITHOUT_EFFECTS = frozenset({*CONSTRUCTION, *QUERIES})
+HANDLER_NAMES = frozenset(HANDLERS)
+# Timers matter only to a class with `timeout`, and `act` only to one with `actions`.
+DECIDING_METHODS = {"timers": "timeout", "act": "actions"}
+SUSPENDED_BODIES = (GeneratorType, CoroutineType, AsyncGeneratorType)
 NOT_IN_HANDLER = "{}() is for handlers; __init__, timers() and properties cannot use it"
 
 
@@ -207,7 +212,7 @@ def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
     effects = CURRENT.get()
     if effects is None:
         raise ModelError(NOT_IN_HANDLER.format(method))
-    if effects.event in (*CONSTRUCTION, *QUERIES) and effects.event not in also_allowed:
+    if effects.event in WITHOUT_EFFECTS and effects.event not in also_allowed:
         effects.refuse(NOT_IN_HANDLER.format(method))
     return effects
 
@@ -219,9 +224,7 @@ def allocate(kind: type[T]) -> T:
 
 def has_handler(kind: type[Node], event: str) -> bool:
     """Return whether the class reacts to an event. Every class node can restart."""
-    # Timers matter only to a class with `timeout`, and `act` only to one with `actions`.
-    method = {"timers": "timeout", "act": "actions"}.get(event, event)
-    return event == "restart" or has_method(kind, method)
+    return event == "restart" or has_method(kind, DECIDING_METHODS.get(event, event))
 
 
 def bound_handler(node: Node, event: str) -> Any:
@@ -246,7 +249,9 @@ def names_attributes(value: object, stored: Collection[str]) -> bool:
 def require_declared_handlers(effects: Effects, node: Node) -> None:
     """Refuse a handler that only the instance has: its class decides which events a node gets."""
     stored = vars(node)
-    for event in sorted(stored.keys() & HANDLERS.keys()):
+    if HANDLER_NAMES.isdisjoint(stored):
+        return
+    for event in sorted(HANDLER_NAMES.intersection(stored)):
         if has_method(type(node), event) or not callable(stored[event]):
             continue
         if fits_handler(stored[event], event, is_bound=True):
@@ -258,19 +263,19 @@ def require_declared_handlers(effects: Effects, node: Node) -> None:
 
 def require_plain_method(effects: Effects, result: object) -> None:
     """Refuse the result of a method whose body has not run."""
-    if isinstance(result, GeneratorType | CoroutineType | AsyncGeneratorType):
+    if isinstance(result, SUSPENDED_BODIES):
         # Closing it avoids the warning that it was never awaited.
         if isinstance(result, CoroutineType):
             result.close()
         effects.refuse("is a generator or `async def`: write a plain method, and use self.choose")
 
 
-def with_effects(effects: Effects, event: str, function: Callable[[], T]) -> T:
-    """Return `function()`, recording in `effects`. A refusal wins over any other result."""
+def with_effects(effects: Effects, event: str, function: Callable[..., T], *arguments: Any) -> T:
+    """Call a function, recording in `effects`. A refusal wins over any other result."""
     effects.event = event
     token = CURRENT.set(effects)
     try:
-        return traced(function)
+        return traced(function, *arguments)
     finally:
         CURRENT.reset(token)
         if effects.refusal is not None:
@@ -327,10 +332,10 @@ def run_handler(
     if event == "timeout":
         effects.timers.pop(arguments[0], None)  # a timer fires once
     effects.running = tuple(effects.timers)
-    result = with_effects(effects, event, lambda: handler(*arguments))
+    result = with_effects(effects, event, handler, *arguments)
     require_declared_handlers(effects, node)
-    require_plain_method(effects, result)
     if result is not None and result is not LATER:
+        require_plain_method(effects, result)
         effects.refuse("returns a value: change self and call self.send; return None or LATER")
     return result is None
 

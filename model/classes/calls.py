@@ -9,7 +9,7 @@ choice too.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cached_property, partial
 from gc import get_referents
 from os.path import basename
@@ -17,6 +17,7 @@ from traceback import clear_frames, walk_tb
 from types import FrameType, FunctionType, ModuleType
 from typing import Any, NamedTuple, TypeVar
 
+from roamcheck.nodes.analysis.set_usage import Usage
 from roamcheck.nodes.class_node import (
     CONSTRUCTION,
     Effects,
@@ -105,12 +106,13 @@ class ScriptedCall(Effects):
         self.definition = definition
         self.node = node
         self.script = script
-        self.references = definition.references
+        self.references = definition.packer.references
         self.observes_send_order = definition.observes_send_order
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
-        # Turns each iteration over a set into calls of `pick_order`.
-        self.set_orders = ScriptedOrders(self.pick_order, self.sort_key, definition.guards.paused)
+        # The iterations over sets for which an order was chosen; see `SetOrders.loops`.
+        self.set_loops: Collection[tuple[str, Usage, int]] = ()
+        self.sampled_loops: Collection[tuple[str, Usage]] = ()  # those that get only some orders
 
     def pack(self, message: Any) -> Any:
         """Return an immutable copy of a message or action. The guards do not watch the copying."""
@@ -158,6 +160,9 @@ class ScriptedCall(Effects):
         exception in the user's code, and ModelError for misuse.
         """
         definition = self.definition
+        # Turns each iteration over a set into calls of `pick_order`. As an attribute, it would
+        # close a cycle, and the node would stay in memory until a garbage collection.
+        orders = ScriptedOrders(self.pick_order, self.sort_key, definition.guards.paused)
         try:
             is_new = call.event in CONSTRUCTION  # the constructor runs, at launch or on a restart
             packed = (definition.arguments,) if is_new else call.arguments
@@ -179,7 +184,7 @@ class ScriptedCall(Effects):
                     guard.watch_arguments(*arguments[0]) if is_new else guard.watch_node(self.node)
                 )
             with definition.stubs:
-                ordered = partial(self.set_orders.run, invoke)
+                ordered = partial(orders.run, invoke)
                 result = definition.guards.run(ordered, self.refuse) if is_guarded else ordered()
             if guard is not None:
                 guard.verify(definition.name, copies)
@@ -196,6 +201,10 @@ class ScriptedCall(Effects):
             pass_interruption(error)
             clear_frames(error.__traceback__)  # they would keep the live node alive
             raise NodeFailure(call, error) from error
+        finally:
+            if orders.loops:
+                self.set_loops = orders.loops
+                self.sampled_loops = orders.sampled()
         return True if is_new else result  # a constructor cannot defer
 
     def require_unshared(self, replaced: dict[str, Any]) -> None:
@@ -253,6 +262,8 @@ def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T
     runs = []
     for script in scripts:  # the list grows during the loop
         finished, result = run(script)
+        if not finished.widths and not script:  # most handlers make no choice
+            return [result]
         results.append(result)
         picks = script + (0,) * (len(finished.widths) - len(script))
         runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))

@@ -17,7 +17,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised
-from roamcheck.nodes.values.identity import canonical, identity
+from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.portable import portable_digest
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
@@ -45,8 +45,8 @@ class MergedSnapshot(Snapshot):
         self.name = state.definition.name
         self.kind = state.kind
         self.is_merged = merger.merges(state.definition.kind)
-        # By `call_key`: the call, and its results by a key that all variants must share.
-        self.reactions: dict[str, tuple[HandlerCall, dict[str, Any]]] = {}
+        # By `call_key`: the call, and its results, which all variants must share.
+        self.reactions: dict[str, tuple[HandlerCall, tuple[Any, ...]]] = {}
         self.watchers: dict[Hashable, Callable[[], object]] = {}  # called for each new variant
 
     def restore(self) -> Any:
@@ -96,9 +96,9 @@ class MergedSnapshot(Snapshot):
         return dict(self.query("timers"))
 
     def actions(self) -> tuple[Any, ...]:
-        return tuple(self.query("actions"))
+        return self.query("actions")
 
-    def query(self, event: str) -> list[Any]:
+    def query(self, event: str) -> tuple[Any, ...]:
         """Return the items that "timers" or "actions" lists. Raises HandlerError."""
         items = self.merger.react(self, HandlerCall(self.name, event))
         # A query that raised has its failure as the only item.
@@ -163,19 +163,18 @@ class Merger:
             self.by_state[state] = snapshot
         return self.by_state[state]
 
-    def react(self, snapshot: MergedSnapshot, call: HandlerCall) -> list[Any]:
+    def react(self, snapshot: MergedSnapshot, call: HandlerCall) -> tuple[Any, ...]:
         """Return the results of a call, on which all variants agree. May request a rebuild."""
         key = call_key(call)
         # The first variant supplies the results. The others are queued for comparison with it, and
         # `discharge` runs that queue.
-        if key not in snapshot.reactions:
+        if (known := snapshot.reactions.get(key)) is None:
             known = snapshot.reactions[key] = call, self.results(snapshot.variants[0], call)
-            self.obligations += [
-                partial(self.compare, state, *known) for state in snapshot.variants[1:]
-            ]
+            for state in snapshot.variants[1:]:
+                self.obligations.append(partial(self.compare, state, *known))
         self.discharge()
-        _, results = snapshot.reactions[key]
-        return [*results.values()]
+        _, results = known
+        return results
 
     def discharge(self) -> None:
         """Make the pending comparisons. One that raises stays pending, so it cannot be missed."""
@@ -184,33 +183,36 @@ class Merger:
             self.obligations[last]()
             del self.obligations[last]
 
-    def results(self, state: LocalState, call: HandlerCall) -> dict[str, Any]:
+    def results(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
         """Return one variant's distinct results, in an order that all variants share.
 
-        Each is under a key by which variants are compared. A result is a (snapshot, sends) pair, a
-        failure, or an item that `timers` or `actions` lists. May request a rebuild without merging.
+        A result is a (snapshot, sends) pair, a failure, or an item that `timers` or `actions`
+        lists. May request a rebuild without merging.
         """
         try:
             results = self.table.react(state, call)
         except NodeFailure as failure:
-            return {failure.place: failure}
+            return (failure,)
         if call.event in QUERIES:
-            return {identity(item): item for item in results}
-        failures = {result.place: result for result in results if isinstance(result, NodeFailure)}
-        outcomes = [
-            (self.snapshot(result.state), result.sends)
-            for result in results
-            if not isinstance(result, NodeFailure)
-        ]
+            return results
+        outcomes = []
+        failures = {}
+        hides_step = False
+        for result in results:
+            if isinstance(result, NodeFailure):
+                failures[result.place] = result
+            else:
+                outcomes.append((self.snapshot(result.state), result.sends))
+                hides_step = hides_step or self.hides_step(state, call, result)
         for snapshot, _ in outcomes:
             if snapshot.kind is not state.kind:
                 self.allow_change(state.kind, snapshot.kind)
         # If merging would make a real step look like no change, rebuild with dict order kept.
-        if any(self.hides_step(state, call, r) for r in results if isinstance(r, Transition)):
+        if hides_step:
             keep_order(state)
         if len(outcomes) > 1:
-            outcomes.sort(key=canonical)
-        return {identity(outcome): outcome for outcome in outcomes} | dict(sorted(failures.items()))
+            outcomes = [*distinct(sorted(outcomes, key=canonical))]
+        return (*outcomes, *map(failures.get, sorted(failures))) if failures else tuple(outcomes)
 
     def allow_change(self, old: type[Node], new: type[Node]) -> None:
         """Request a rebuild unless the model provides for this change of a node's class.
@@ -242,13 +244,18 @@ class Merger:
         # A message is a plain tuple (receiver, message), and `call.name` is the node itself.
         return any(type(send) is tuple and send[0] == call.name for send in result.sends)
 
-    def compare(self, state: LocalState, call: HandlerCall, expected: dict[str, Any]) -> None:
+    def compare(self, state: LocalState, call: HandlerCall, expected: tuple[Any, ...]) -> None:
         """Request a rebuild without merging if a variant reacts unlike the snapshot's first.
 
-        `expected` has the results of `call` in that first variant, keyed as by `results`.
+        `expected` has the results of `call` in that first variant.
         """
-        if self.results(state, call).keys() != expected.keys():
+        if result_keys(self.results(state, call)) != result_keys(expected):
             keep_order(state)
+
+
+def result_keys(results: tuple[Any, ...]) -> set[str]:
+    """Return what the results of a call must have in common in all variants."""
+    return {each.place if isinstance(each, NodeFailure) else identity(each) for each in results}
 
 
 def keep_order(state: LocalState) -> NoReturn:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Iterable
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.channels import sort_key
@@ -31,7 +31,9 @@ from roamcheck.nodes.values.thawing import thaw
 
 from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices
 
-RUNS_PER_COLLECTION = 64
+MIN_RUNS_PER_COLLECTION = 64
+MAX_RUNS_PER_COLLECTION = 32_768
+INTERVAL_GROWTH = 8
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
 )
@@ -155,7 +157,8 @@ class LocalStateTable:
         self.may_restart = may_restart
         self.may_merge = may_merge
         self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
-        self.runs = 0  # of handlers; paces the garbage collections
+        self.runs = 0  # of handlers, since the last garbage collection
+        self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
 
@@ -172,26 +175,25 @@ class LocalStateTable:
         for script in effects.alternatives():  # a constructor's only choices are set orders
             _, other = self.run(definition, Derivation(None, call, script), is_guarded=False)
             if result_key(other) != result_key(result):
-                self.sampled.update(place for place, _, _ in effects.set_orders.loops)
+                self.sampled.update(place for place, _, _ in effects.set_loops)
                 break
         return result.state
 
     def react(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
         """Return a handler's Transitions and NodeFailures, or the items that a query lists."""
         key = call_key(call)
-        if key not in state.reactions:
-            if call.event in QUERIES:
-                state.reactions[key] = self.query(state, call)
-            else:
-                self.sampled_folds.clear()
-                # One result per sequence of choices. It is None where the handler deferred.
-                results = all_choices(
-                    call, lambda script: self.run_twice(state.definition, state, call, script)
-                )
-                if self.sampled_folds and len({*map(result_key, results)}) > 1:
-                    self.sampled |= self.sampled_folds
-                state.reactions[key] = tuple(filter(None, results))
-        return state.reactions[key]
+        if (known := state.reactions.get(key)) is None:
+            run = self.query if call.event in QUERIES else self.handle
+            known = state.reactions[key] = run(state, call)
+        return known
+
+    def handle(self, state: LocalState, call: HandlerCall) -> tuple[Transition | NodeFailure, ...]:
+        """Run a handler with each sequence of choices, and return the results that do not defer."""
+        self.sampled_folds.clear()
+        results = all_choices(call, partial(self.run_twice, state.definition, state, call))
+        if self.sampled_folds and len({*map(result_key, results)}) > 1:
+            self.sampled |= self.sampled_folds
+        return tuple(filter(None, results))
 
     def query(self, state: LocalState, call: HandlerCall) -> tuple[Any, ...]:
         """Call `timers` or `actions` under every set order. Raises NodeFailure, ModelError.
@@ -249,7 +251,7 @@ class LocalStateTable:
         """Check that a guarded run changed no shared state, and note if it skipped set orders."""
         effects.definition.guards.after_call(call)
         # Where the result of a fold or a broadcast depends on the order, the sample shows it.
-        for place, usage in effects.set_orders.sampled():
+        for place, usage in effects.sampled_loops:
             (self.sampled if usage is Usage.UNKNOWN else self.sampled_folds).add(place)
 
     def run(
@@ -262,8 +264,8 @@ class LocalStateTable:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
         state, call, script = derivation
         self.runs += 1
-        if not self.runs % RUNS_PER_COLLECTION and not gc.isenabled():
-            gc.collect(1)  # engines disable the collector, but live nodes have cycles
+        if self.runs >= self.runs_per_collection and not gc.isenabled():
+            self.collect_garbage()
         node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
         effects = runner(definition, node, () if state is None else state.timers, script)
         try:
@@ -283,6 +285,16 @@ class LocalStateTable:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
         return effects, Transition(after, sends)
+
+    def collect_garbage(self) -> None:
+        """Free the live nodes that have cycles, since the engines disable the collector.
+
+        A collection visits all that the search has stored since the last one, and most nodes have
+        no cycles. So the interval grows for as long as there is no garbage.
+        """
+        self.runs = 0
+        longer = min(INTERVAL_GROWTH * self.runs_per_collection, MAX_RUNS_PER_COLLECTION)
+        self.runs_per_collection = MIN_RUNS_PER_COLLECTION if gc.collect(1) else longer
 
     def intern(
         self,

@@ -6,7 +6,10 @@ import os
 import sys
 import sysconfig
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from enum import Enum, auto
+from functools import cache
+from hashlib import sha256
 from types import CodeType, ModuleType
 from typing import Any
 
@@ -52,6 +55,47 @@ def is_user_path(path: str) -> bool:
     return not is_installed and not path.startswith(STANDARD_LIBRARY)
 
 
+def is_installed_elsewhere(module: str, file: str) -> bool:
+    """Return whether an installer wrote a module's file, as `pip install --target` does.
+
+    Such a folder may also hold the user's code. So the file must be listed in the RECORD of a
+    distribution there, and be unchanged.
+    """
+    depth = module.count(".") + 1 + file.endswith(f"{os.sep}__init__.py")
+    root, *parts = file.rsplit(os.sep, depth)
+    recorded = recorded_hashes(root).get("/".join(parts))
+    try:
+        return recorded is not None and recorded == record_hash(file, os.stat(file).st_mtime_ns)
+    except OSError:
+        return False
+
+
+@cache
+def recorded_hashes(root: str) -> dict[str, str]:
+    """Return the hash of each file that was installed in a folder, by its relative path."""
+    hashes = {}
+    with suppress(OSError):
+        for name in os.listdir(root):
+            if not name.endswith(".dist-info"):
+                continue
+            record = os.path.join(root, name, "RECORD")
+            with suppress(OSError, ValueError), open(record, encoding="utf-8") as lines:
+                for line in lines:
+                    path, recorded, _size = line.rsplit(",", 2)
+                    hashes[path] = recorded
+    return hashes
+
+
+@cache
+def record_hash(file: str, _modified_at: int) -> str:
+    """Return a file's hash as a RECORD writes it. The time makes the cache notice an edit."""
+    from base64 import urlsafe_b64encode  # most checks never get here
+
+    with open(file, "rb") as source:
+        digest = sha256(source.read()).digest()
+    return f"sha256={urlsafe_b64encode(digest).decode().rstrip('=')}"
+
+
 def is_source_name(file: str) -> bool:
     """Return whether a file is named like Python source, in any case, as Windows allows."""
     return file.lower().endswith(".py")
@@ -65,7 +109,12 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
         return Origin.CHECKER
     # Tested before the package's name, since a user's file may be named like a library.
-    if isinstance(file, str) and is_source_name(file) and is_user_path(file):
+    if (
+        isinstance(file, str)
+        and is_source_name(file)
+        and is_user_path(file)
+        and not is_installed_elsewhere(name, file)
+    ):
         return Origin.USER
     if package in DIAGNOSTIC_PACKAGES:
         return Origin.DIAGNOSTIC

@@ -24,8 +24,8 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 
-from .audit.executor import Executor
 from .audit.lockstep import SEED, Claims, Lockstep
+from .live.executor import Executor
 from .traces.trace import Presenter, TraceFiles
 from .verdicts.unreached import Unreached
 from .verdicts.verdict import Exploration, Verdict

@@ -4,10 +4,9 @@ The search is fast because it never runs user code the ordinary way. It freezes 
 memoizes handlers, and evaluates a property once per value of the fields that it seems to read. A
 mistake in any of these hides states silently. The audit shares none of them:
 
-* `executor.py` and `networks.py` execute a model on live objects (`live_nodes.py`), and call its
-  properties directly (`properties.py`). They know nothing of any engine.
+* `checker/live/` executes a model on live objects, and calls its properties directly.
 * `lockstep.py` follows each execution through the memo tables that the search has filled, and
-  compares the two after each step, with a comparison of its own (`structure.py`).
+  compares the two after each step, with a comparison that does not use the freezer.
 * `run.py` sets the budget, and `report.py` holds the outcome.
 
 Both sides take channels, faults and time from the same compiled steps, so that there is one

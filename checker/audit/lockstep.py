@@ -15,13 +15,13 @@ from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.live.executor import Executor, Unrepeatable
+from roamcheck.checker.live.structure import Comparison, Difference
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.interface import Model, Property, PropertyKind, Slot, State, Step
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
-from .executor import Executor, Unrepeatable
 from .report import Disagreement
-from .structure import Comparison, Difference
 
 T = TypeVar("T")
 SEED = 0

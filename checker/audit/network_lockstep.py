@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.live.executor import Unrepeatable
+from roamcheck.checker.live.networks import NetworkExecutor
+from roamcheck.checker.live.structure import Comparison, Difference, short
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.snapshot import is_snapshot, unpack
 
-from .executor import Unrepeatable
 from .lockstep import Claims, Disagrees, Lockstep, Position
-from .networks import NetworkExecutor
-from .structure import Comparison, Difference, short
 
 if TYPE_CHECKING:
-    from .live_nodes import LiveState
+    from roamcheck.checker.live.live_nodes import LiveState
 
 LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.live.executor import Unrepeatable
 from roamcheck.checker.system import System
 from roamcheck.checker.traces.replay import path_in
 from roamcheck.checker.traces.trace import Trace
@@ -18,7 +19,6 @@ from roamcheck.checker.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.nodes.errors import RoamcheckError
 
-from .executor import Unrepeatable
 from .lockstep import Claims, Disagrees, Inconclusive
 from .network_lockstep import NetworkLockstep
 

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from roamcheck.checker.audit.lockstep import SEED, Claims, Lockstep
 from roamcheck.checker.audit.network_lockstep import NetworkLockstep
-from roamcheck.checker.audit.networks import NetworkExecutor
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
+from roamcheck.checker.live.networks import NetworkExecutor
 from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
 from roamcheck.checker.verdicts.unreached import Caveat, Unreached
@@ -283,15 +283,20 @@ class NetworkBuilder(ModelBuilder):
 
     def executor(self, rng: Random) -> NetworkExecutor:
         """Return an executor on live objects, whose states have the slots of the latest model."""
+        lowering = self.lowering
+        trusts_properties = lowering is None or lowering.views.shares_copies
+        return self.make_executor(NetworkExecutor, rng, trusts_properties)
+
+    def make_executor(self, kind: Callable[..., T], rng: Random, trusts_properties: bool) -> T:
         assert self.compiler is not None
         lowering = self.lowering
-        return NetworkExecutor(
+        return kind(
             self.system.network,
             rng,
             branch_limits=self.compiler.branch_limits,
             has_dialling=self.compiler.policy.has_dialling,
             classes=None if lowering is None else lowering.nodes,
-            trusts_properties=lowering is None or lowering.views.shares_copies,
+            trusts_properties=trusts_properties,
         )
 
     def lockstep(

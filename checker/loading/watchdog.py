@@ -29,7 +29,13 @@ DEFAULT_TIMEOUT = 5.0  # seconds
 SAMPLE_INTERVAL = 0.2  # seconds
 SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
 MAX_FRAMES_NAMED = 4
-CALLERS = ("roamcheck.native.", "roamcheck.nodes.", "roamcheck.spec.", "roamcheck.model.")
+CALLERS = (
+    "roamcheck.native.",
+    "roamcheck.nodes.",
+    "roamcheck.spec.",
+    "roamcheck.model.",
+    "roamcheck.checker.live.",
+)
 # Time spent at a breakpoint or in an import does not count.
 EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
 # Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and `interrupts`.

@@ -31,6 +31,7 @@ class Stats:
     collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
     bounds: str | None = None  # what pruned steps, if anything did, such as "constraint=small"
     examples: int = 0  # executions of a sampling search
+    live_examples: int = 0  # those on live objects, of which `states` covers only a few
     sampling: SamplingOptions | None = None  # None for an exhaustive search
     transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
     unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
@@ -89,10 +90,12 @@ class Stats:
     def extent(self) -> str:
         """Return the counts as a phrase."""
         if self.sampling is not None:
+            states = "on live objects" if self.live_examples else f"{self.states:,} states seen"
+            if 0 < self.live_examples < self.examples:
+                states = f"{self.live_examples:,} of the runs {states}"
             return (
                 f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
-                f" {self.transitions:,} steps, the longest run {self.depth},"
-                f" {self.states:,} states seen"
+                f" {self.transitions:,} steps, the longest run {self.depth}, {states}"
             )
         scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
         return (
@@ -141,6 +144,7 @@ class Stats:
                 "targets": self.sampling.strategy == "hypothesis" and self.sampling.targets,
                 "seed": self.sampling.seed,
                 "examples": self.examples,
+                "live_examples": self.live_examples,
                 "steps": self.transitions,
                 "longest": self.depth,
             }

@@ -10,23 +10,30 @@ steps. Smaller draws select earlier steps of the model: protocol steps before en
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache, partial
+from itertools import cycle
 from pathlib import Path
-from typing import TypeVar
+from random import Random
+from typing import TYPE_CHECKING, TypeVar
+from unittest import SkipTest
 
 from hypothesis import HealthCheck, Phase, Verbosity, given, seed, settings, target
 from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 
-from .random_walks import weight_groups
+from .random_walks import LazyWeights, weight_groups
 from .sampler import Choices, Run, Sampler, peak_measures
+
+if TYPE_CHECKING:
+    from .live_runs import LiveRuns
 
 # Hypothesis biases draws towards built-in constants and those in loaded modules. None is near this
 # offset.
 DRAW_OFFSET = 1_700_000_000_000
 PHASES = (Phase.reuse, Phase.generate, Phase.target, Phase.shrink)
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
+EXAMPLE_BYTES = 37  # of a run on live objects; part of the stored format
 T = TypeVar("T")
 # Part of the stored format: the digest under which release 0.1.0 saved its examples.
 STORED_DIGEST = bytes.fromhex(
@@ -98,7 +105,11 @@ class InterruptRelay:
 
 
 def guided(
-    sampler: Sampler, base_seed: int, targets: bool = True, database: Path | None = None
+    sampler: Sampler,
+    base_seed: int,
+    targets: bool = True,
+    database: Path | None = None,
+    live: LiveRuns | None = None,
 ) -> None:
     """Search until every property has failed or the budget is spent. Raises StopSampling.
 
@@ -106,41 +117,95 @@ def guided(
     are stored under `database` and tried first next time. Each round has its own subfolder, because
     a later round would delete them as examples that no longer fail.
 
-    With `targets`, Hypothesis steers towards runs that maximize the model's measures.
+    With `targets`, Hypothesis steers towards runs that maximize the model's measures. With `live`,
+    the runs are on live objects. Their examples have another form, and so other subfolders.
     """
+    phases = [phase for phase in PHASES if targets or phase is not Phase.target]
+    if live is not None and database is not None and (database / "round-1").is_dir():
+        # Examples that were found on the graph are tried there.
+        with suppress(SkipTest):  # how Hypothesis says that a round has none
+            run_rounds(sampler, partial(run_round, sampler, [Phase.reuse]), base_seed, database)
+    if live is None:
+        run_rounds(sampler, partial(run_round, sampler, phases), base_seed, database)
+    else:
+        run_rounds(
+            sampler, partial(run_live_round, live), base_seed, database and database / "live"
+        )
+
+
+def run_rounds(
+    sampler: Sampler,
+    run: Callable[[int, SearchDatabase | None], None],
+    base_seed: int,
+    database: Path | None,
+) -> None:
+    """Call `run` with each round's seed and examples, until a round samples nothing."""
     previous_runs = -1
     round_number = 0
-    while previous_runs < sampler.run_count:  # until a round samples nothing
+    while previous_runs < sampler.run_count:
         previous_runs = sampler.run_count
         round_number += 1
         round_database = (
             None if database is None else SearchDatabase(database / f"round-{round_number}")
         )
-        run_round(sampler, base_seed + round_number - 1, targets, round_database)
+        run(base_seed + round_number - 1, round_database)
 
 
-def run_round(
-    sampler: Sampler, round_seed: int, targets: bool, database: SearchDatabase | None
-) -> None:
-    """Run one Hypothesis test against the properties that have not failed yet.
-
-    With `targets`, Hypothesis steers towards runs that maximize the model's measures. `database`
-    stores the failing examples.
-    """
-    names = [measure.name for measure in sampler.measures] if targets else []
-    interrupts = InterruptRelay()
-
-    @settings(
+def round_settings(
+    sampler: Sampler, phases: Sequence[Phase], database: SearchDatabase | None
+) -> settings:
+    return settings(
         # One more than the remaining budget, so that the sampler ends the search.
         max_examples=sampler.examples - sampler.run_count + 1,
         database=database,
         deadline=None,
-        phases=[phase for phase in PHASES if targets or phase is not Phase.target],
+        phases=phases,
         verbosity=Verbosity.quiet,
         suppress_health_check=list(HealthCheck),
         report_multiple_bugs=False,
         print_blob=False,
     )
+
+
+def run_live_round(live: LiveRuns, round_seed: int, database: SearchDatabase | None) -> None:
+    """As `run_round`, on live objects.
+
+    A draw costs more than a step there, so an example is a single draw of bytes: the weights, which
+    also seed the choices. Shrinking those would not shorten the run.
+    """
+    interrupts = InterruptRelay()
+    failing: set[bytes] = set()  # Hypothesis runs such an example again
+
+    def weigh(example: bytes, rng: Random) -> LazyWeights:
+        weights = (WEIGHTS[byte % len(WEIGHTS)] for byte in cycle(example))
+        return LazyWeights(weight_groups(live.model, rng.choice), partial(next, weights))
+
+    @round_settings(live.sampler, (Phase.reuse, Phase.generate), database)
+    @seed(round_seed)
+    @given(st.binary(min_size=EXAMPLE_BYTES, max_size=EXAMPLE_BYTES))
+    def all_runs_are_good(example: bytes) -> None:
+        with interrupts.recording():
+            if not failing and live.sample(int.from_bytes(example), partial(weigh, example)):
+                failing.add(example)
+        if example in failing:
+            raise ViolationFound
+
+    with interrupts.reraising():
+        all_runs_are_good()
+
+
+def run_round(
+    sampler: Sampler, phases: Sequence[Phase], round_seed: int, database: SearchDatabase | None
+) -> None:
+    """Run one Hypothesis test against the properties that have not failed yet.
+
+    With `Phase.target`, Hypothesis steers towards runs that maximize the model's measures.
+    `database` stores the failing examples.
+    """
+    names = [measure.name for measure in sampler.measures] if Phase.target in phases else []
+    interrupts = InterruptRelay()
+
+    @round_settings(sampler, phases, database)
     @seed(round_seed)  # must be below @settings, because @seed disables the database
     @given(runs(sampler, interrupts))
     def all_runs_are_good(run: Run) -> None:

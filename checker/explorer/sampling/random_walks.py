@@ -3,11 +3,45 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
+from functools import partial
 from random import Random
+from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
 from .sampler import Choices, Sampler
+
+if TYPE_CHECKING:
+    from .live_runs import LiveRuns
+
+
+class LazyWeights(dict[int, float]):
+    """The weights of one run, by step. That of a group is drawn when a step of it is first enabled.
+
+    So a run stays the same when a rebuild of the model adds steps that it never meets.
+    """
+
+    def __init__(self, groups: Sequence[Hashable], draw: Callable[[], float]) -> None:
+        self.groups = groups
+        self.draw = draw
+        self.by_group: dict[Hashable, float] = {}
+
+    def __missing__(self, step: int) -> float:
+        group = self.groups[step]
+        if group not in self.by_group:
+            self.by_group[group] = self.draw()
+        return self.setdefault(step, self.by_group[group])
+
+
+def on_live_objects(live: LiveRuns, seed: int, is_swarm: bool) -> None:
+    """Sample like `swarm`, or else like `uniform`. Raises StopSampling."""
+
+    def weigh(rng: Random) -> LazyWeights:
+        return LazyWeights(weight_groups(live.model, rng.choice), partial(swarm_weight, rng))
+
+    seeds = Random(seed)
+    while True:
+        live.sample(seeds.getrandbits(64), weigh if is_swarm else None)
 
 
 def uniform(sampler: Sampler, seed: int) -> None:
@@ -26,11 +60,7 @@ def swarm(sampler: Sampler, seed: int) -> None:
     rng = Random(seed)
     while True:
         groups = weight_groups(sampler.model, rng.choice)
-        # A quarter of the groups get weight 0. The rest are log-uniform between 1/16 and 16.
-        group_weights = {
-            kind: 0.0 if rng.random() < 0.25 else 4.0 ** rng.uniform(-2, 2)
-            for kind in dict.fromkeys(groups)
-        }
+        group_weights = {kind: swarm_weight(rng) for kind in dict.fromkeys(groups)}
         step_weights = [group_weights[group] for group in groups]
 
         def choose(choices: Choices, step_weights: list[float] = step_weights) -> int:
@@ -42,6 +72,11 @@ def swarm(sampler: Sampler, seed: int) -> None:
             )
 
         sampler.sample(choose, initial_state(sampler, rng))
+
+
+def swarm_weight(rng: Random) -> float:
+    """Return 0 for a quarter of the groups. The rest are log-uniform between 1/16 and 16."""
+    return 0.0 if rng.random() < 0.25 else 4.0 ** rng.uniform(-2, 2)
 
 
 def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Sequence[Hashable]:

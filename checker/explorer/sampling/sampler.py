@@ -164,6 +164,10 @@ class StopSampling(KeyboardInterrupt):
     """
 
 
+class NeedsGraph(StopSampling):
+    """Ends the runs on live objects. The rest of the budget goes to runs on the graph."""
+
+
 class Sampler:
     """Executes runs for a strategy, enforces the budget and collects counterexamples.
 
@@ -200,6 +204,8 @@ class Sampler:
         self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
         # The runs so far, their total number of steps, and the length of the longest.
         self.run_count = self.steps = self.max_depth = 0
+        self.live_runs = 0  # those of the runs that were on live objects
+        self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
@@ -215,16 +221,24 @@ class Sampler:
         `choose` receives the enabled (step, target) pairs and returns a position in that list.
         `initial` is the index of the initial state.
         """
+        self.require_budget()
+        run = self.execute(choose, self.pending, initial)
+        self.count(len(run.steps))
+        self.record(run)
+        return run
+
+    def require_budget(self) -> None:
+        """Raise StopSampling unless another run is allowed, and could find anything."""
         # Stop once every declared property has a trace, unless all are reachability goals.
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if self.run_count >= self.examples or not remaining:
             raise StopSampling
-        run = self.execute(choose, self.pending, initial)
+
+    def count(self, length: int) -> None:
+        """Count a run of this many steps."""
         self.run_count += 1
-        self.steps += len(run.steps)
-        self.max_depth = max(self.max_depth, len(run.steps))
-        self.record(run)
-        return run
+        self.steps += length
+        self.max_depth = max(self.max_depth, length)
 
     def execute(
         self, choose: Callable[[Choices], int], property_indices: Collection[int], initial: int = 0
@@ -233,10 +247,19 @@ class Sampler:
 
         Raises StopSampling or KeyboardInterrupt.
         """
+        self.pause()
+        # `guarded` calls its first argument, and turns any error into StopSampling.
+        run = self.guarded(Run, self.graph, property_indices, initial)
+        while len(run.steps) < self.max_steps and (choices := self.guarded(run.choices)):
+            self.guarded(run.take, *choices[choose(choices)])
+        return run
+
+    def pause(self) -> None:
+        """Before a run, heed Ctrl-C and the time limit, and report violations and progress."""
         check_interrupt()
         if self.seconds is not None and self.elapsed >= self.seconds:
             raise StopSampling
-        self._guarded(publish, self.model)
+        self.guarded(publish, self.model)
         if self.observe is not None and monotonic() >= self._next_report:
             self.observe(
                 SamplingProgress(
@@ -249,13 +272,8 @@ class Sampler:
                 )
             )
             self._next_report = monotonic() + PROGRESS_INTERVAL
-        # `_guarded` calls its first argument, and turns any error into StopSampling.
-        run = self._guarded(Run, self.graph, property_indices, initial)
-        while len(run.steps) < self.max_steps and (choices := self._guarded(run.choices)):
-            self._guarded(run.take, *choices[choose(choices)])
-        return run
 
-    def _guarded(self, function: Callable[..., T], *arguments: object) -> T:
+    def guarded(self, function: Callable[..., T], *arguments: object) -> T:
         """Call into the model; an error must not reach Hypothesis, which would shrink it."""
         try:
             return function(*arguments)

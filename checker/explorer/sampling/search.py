@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -21,16 +21,18 @@ from roamcheck.checker.storage.files import require_writable_folder
 from roamcheck.checker.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.system import ModelBuilder, System
 from roamcheck.checker.traces.early import Announcer, ViolationListener
+from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.findings import Findings
 from roamcheck.checker.verdicts.stats import Stats
-from roamcheck.checker.verdicts.verdict import Violated, path_of
+from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Unknown, Violated, path_of
 from roamcheck.model import formats
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
 
 from . import random_walks
-from .sampler import Sampler, SamplingProgress, StopSampling
+from .live_runs import LiveRuns, Memory, live_runs
+from .sampler import NeedsGraph, Sampler, SamplingProgress, StopSampling
 from .shrinking import shrink
 
 
@@ -58,7 +60,7 @@ def search_system(
         announcer = Announcer(builder, Findings(), on_violation, options.strategy, options.seed)
     # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
     result = builder.with_model(
-        partial(search_model, builder, options, progress, announcer, monotonic())
+        partial(search_model, builder, options, progress, announcer, Memory(), monotonic())
     )
     if result.stats.interrupted or not result.traces or not options.compare:
         return result
@@ -78,6 +80,7 @@ def search_model(
     options: SamplingOptions,
     progress: Callable[[SamplingProgress], None] | None,
     announcer: Announcer | None,
+    memory: Memory,
     start_time: float,
     model: Model,
 ) -> Result:
@@ -103,6 +106,7 @@ def search_model(
         sampler,
         options,
         options.database and options.database / safe_stem(builder.system.trace_files.database_name),
+        live_runs(builder, sampler, memory),
     )
     # Without measures there was nothing to maximize, so the report must not claim targets.
     options = options if sampler.measures else replace(options, targets=False)
@@ -114,6 +118,7 @@ def search_model(
                 shrink(sampler.graph, index, sampler.counterexamples[name].counterexample)
             )
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
+    undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
     stats = Stats(
         states=len(sampler.graph.nodes),
         transitions=sampler.steps,
@@ -122,6 +127,7 @@ def search_model(
         interrupted=interrupted,
         seconds=seconds,
         examples=sampler.run_count,
+        live_examples=sampler.live_runs,
         sampling=options,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
@@ -131,7 +137,12 @@ def search_model(
         for name, hit in sampler.counterexamples.items()
         if name in result.traces
     }
-    return replace(result, properties={**result.properties, **discoveries})
+    unconfirmed = [f"{name}: {why}" for name, why in sampler.disagreements.items()]
+    return replace(
+        result,
+        properties={**result.properties, **discoveries},
+        disagreements=(*result.disagreements, *unconfirmed),
+    )
 
 
 def prepare_database(folder: Path) -> None:
@@ -142,16 +153,34 @@ def prepare_database(folder: Path) -> None:
         write_manifest(path, {"format": formats.DATABASE})
 
 
-def run_strategy(sampler: Sampler, options: SamplingOptions, database: Path | None = None) -> bool:
-    """Sample until the budget is spent, and return whether the search was interrupted."""
+def run_strategy(
+    sampler: Sampler,
+    options: SamplingOptions,
+    database: Path | None = None,
+    live: LiveRuns | None = None,
+) -> bool:
+    """Sample until the budget is spent, and return whether the search was interrupted.
+
+    With `live`, the runs are on live objects for as long as those serve.
+    """
+
+    def sample(live: LiveRuns | None) -> None:
+        seed = options.seed
+        if options.strategy == "hypothesis":
+            import_hypothesis_guide().guided(sampler, seed, options.targets, database, live)
+        elif live is not None:
+            random_walks.on_live_objects(live, seed, is_swarm=options.strategy == "swarm")
+        elif options.strategy == "swarm":
+            random_walks.swarm(sampler, seed)
+        else:
+            random_walks.uniform(sampler, seed)
+
     try:
         with defer_interrupts():
-            if options.strategy == "random":
-                random_walks.uniform(sampler, options.seed)
-            elif options.strategy == "swarm":
-                random_walks.swarm(sampler, options.seed)
-            else:
-                import_hypothesis_guide().guided(sampler, options.seed, options.targets, database)
+            try:
+                sample(live)
+            except NeedsGraph:
+                sample(None)
     except StopSampling:
         pass  # the normal end, or an error that is kept in `sampler.error`
     except KeyboardInterrupt:
@@ -173,10 +202,13 @@ def import_hypothesis_guide() -> ModuleType:
     return hypothesis_guide
 
 
-def shortest_lengths(names: Collection[str], max_states: int, model: Model) -> dict[str, int]:
+def shortest_lengths(traces: Mapping[str, Trace], max_states: int, model: Model) -> dict[str, int]:
     """Return the minimum trace lengths that a bounded breadth-first search can establish."""
-    model = replace(model, properties=tuple(p for p in model.properties if p.name in names))
-    exploration = auto.explore(model, max_states=max_states)
+    model = replace(model, properties=tuple(p for p in model.properties if p.name in traces))
+    # Only a lasso needs the states beyond a known trace. One more level shows which are quiescent.
+    has_liveness = any(prop.kind in LIVENESS_KINDS for prop in model.properties)
+    max_depth = None if has_liveness else max(trace.length for trace in traces.values()) + 1
+    exploration = auto.explore(model, max_states=max_states, max_depth=max_depth)
     paths = {
         name: path_of(exploration.verdicts[name]) for name in shortest_traces(model, exploration)
     }

@@ -51,6 +51,7 @@ class DirectProperty:
     ) -> None:
         self.layout = layout
         self.kind = kind
+        self.funcs = funcs
         self.functions = [Function.of(layout, func, kind) for func in funcs]
         # The parameters that range over the nodes of a class. The others are bound by name.
         self.ranging: dict[str, list[type]] = {}

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck.checker.audit.structure import Comparison
+from roamcheck.checker.live.structure import Comparison
 
 
 class Box:

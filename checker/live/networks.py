@@ -81,8 +81,10 @@ class OneOutcomeFactory(StepFactory):
             triggers = layout.actions if action == "act" else layout.timers
 
         def act_once(slots: SlotValues, message: Any) -> Sequence[Outcome | Disabled]:
-            options = [] if triggers is None or node is None else [*triggers(slots[node])]
-            layout.trigger = layout.pick_one(options)
+            if layout.answered is not None:
+                layout.trigger = layout.answered[0].arguments
+            elif triggers is not None and node is not None:
+                layout.trigger = layout.pick_one([*triggers(slots[node])])
             return layout.pick_one([*act(slots, message)])
 
         return super().make_steps(action, arguments, kind, act_once, *rest, **more)
@@ -106,6 +108,8 @@ class LiveCompiler(NetworkCompiler):
         self.scripts = scripts
         self.trigger: Sequence[Any] = ()  # the one timer or action that the current step may use
         self.calls: list[HandlerCall] = []  # of the current step
+        # The first call of the next step and its outcomes, if it has been made already.
+        self.answered: tuple[HandlerCall, Sequence[Any]] | None = None
         limits = {DISTINCT_MESSAGES: branch_limits.get(DISTINCT_MESSAGES, 1)}
         self.factory = OneOutcomeFactory(self, limits, keeps_delivered=self.keeps_delivered)
 
@@ -131,6 +135,10 @@ class LiveCompiler(NetworkCompiler):
     def call_directly(self, call: HandlerCall, node: Any, order: SendOrder) -> Sequence[Any]:
         """Call a handler once, and return one of its outcomes."""
         self.calls.append(call)
+        if self.answered is not None:
+            outcomes = self.answered[1]
+            self.answered = None
+            return outcomes
         if is_snapshot(node):
             return node.outcomes(call)
         handler = call.bind(getattr(node, call.event))
@@ -161,6 +169,7 @@ class NetworkExecutor(Executor):
     """
 
     has_live_objects = True
+    compares_copies = True  # of messages, with their originals
 
     def __init__(
         self,
@@ -177,7 +186,7 @@ class NetworkExecutor(Executor):
         if classes is not None:
             from .live_nodes import LiveObjects  # slow to import
 
-            self.objects = LiveObjects(classes, self.scripts.choose)
+            self.objects = LiveObjects(classes, self.scripts.choose, self.compares_copies)
             network = self.objects.launch_all()
         layout = self.layout = LiveCompiler(
             network, branch_limits, has_dialling, self.objects or NO_OBJECTS, self.scripts

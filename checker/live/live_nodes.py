@@ -32,12 +32,13 @@ SERIALS = count()
 class Wire(Packer):
     """Serializes messages when they are sent, as a real network does.
 
-    That is the one use of the freezer here, so each copy is compared with its original. `damage` is
-    the first difference.
+    That is the one use of the freezer here, so with `compares_copies` each copy is compared with
+    its original. `damage` is the first difference.
     """
 
-    def __init__(self, references: References) -> None:
+    def __init__(self, references: References, compares_copies: bool) -> None:
         super().__init__(references)
+        self.compares_copies = compares_copies
         self.damage: Difference | None = None
         self.is_muted = False  # while inputs are repeated, whose sends are discarded
 
@@ -45,7 +46,7 @@ class Wire(Packer):
         if (self.is_muted and noun == "message") or is_atomic(message):
             return message
         packed = super().pack(message, noun)
-        if packed is not message:
+        if packed is not message and self.compares_copies:
             self.record(noun, message, packed)
         return packed
 
@@ -56,12 +57,13 @@ class Wire(Packer):
 class LiveObjects(ObjectLayer):
     """What the live nodes of one executor share. `choose` resolves their choices."""
 
-    def __init__(self, classes: ClassNodes, choose: Chooser) -> None:
+    def __init__(self, classes: ClassNodes, choose: Chooser, compares_copies: bool) -> None:
         self.classes = classes
-        self.wire = Wire(classes.references)
+        self.wire = Wire(classes.references, compares_copies)
         self.choose = choose
         self.before_rebuild: Callable[[], object] | None = None
         self.on_rebuild: Callable[[LiveState], object] | None = None
+        self.repeated_inputs = 0  # by all rebuilds
         self.lent: list[LiveState] = []  # to the property that is being evaluated
 
     def launch_all(self) -> Network:
@@ -117,7 +119,10 @@ class LiveState(Snapshot):
         self.history: InputLog = live.history
         self.kind = type(live.node)
         self.name = live.definition.name
-        self.digest = f"live {next(SERIALS)}"
+
+    @cached_property
+    def digest(self) -> str:  # type: ignore[override]
+        return f"live {next(SERIALS)}"
 
     def __repr__(self) -> str:
         return f"<{self.name} after {self.history.length} inputs>"
@@ -133,6 +138,7 @@ class LiveState(Snapshot):
             self.objects.before_rebuild()
         wire = self.objects.wire
         wire.is_muted = True
+        self.objects.repeated_inputs += self.history.length
         try:
             self.live.rerun(self.history)
         except Exception as error:
@@ -148,13 +154,13 @@ class LiveState(Snapshot):
         """Record that the object may have left this state."""
         self.live.history = None
 
-    def outcomes(self, call: HandlerCall) -> list[Outcome]:
+    def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
         """Call a handler once. Return its outcome, or [] if it defers."""
         self.restore()
         effects = None
         try:
             with reporting_failures(call):
-                effects = self.live.handle(call, self.objects.choose)
+                effects = self.live.handle(call, choose or self.objects.choose)
         finally:
             if effects is None:
                 self.spoil()

@@ -1,0 +1,294 @@
+"""Sample the runs of a class-node network on live objects.
+
+A step on the state graph costs a snapshot for every enabled step. A step here costs one handler
+call. But a live run only raises a suspicion: it is then followed through the graph, under the
+guards, and what `Run` finds there is reported. A few runs without suspicion are followed too.
+
+The graph samples the models that live objects would serve badly; see `live_runs` and `NeedsGraph`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from random import Random
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.audit.lockstep import Claims, Disagrees, Inconclusive
+from roamcheck.checker.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.live.direct import DirectExecutor, has_direct_steps
+from roamcheck.checker.live.executor import Unrepeatable
+from roamcheck.checker.live.observer import Observer, Unobservable
+from roamcheck.checker.loading.network_builder import NetworkBuilder
+from roamcheck.checker.system import ModelBuilder
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.compiler.set_warnings import set_warnings
+from roamcheck.model.interface import State
+from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.errors import HandlerError, RebuildModel
+
+from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import ClassNodes
+
+Weigh = Callable[[Random], Mapping[int, float]]  # returns one run's weights, by step
+NO_CLAIMS = Claims(properties=(), found_exception=True, skipped_orders=False)
+SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
+# The graph takes over once the work beyond one handler call per step exceeds these.
+MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
+MAX_FOLLOWED_SHARE = 0.1  # of all runs
+GRACE_STEPS = 500
+GRACE_RUNS = 10
+
+
+@dataclass
+class Memory:
+    """What the attempts of one search share, so that a rebuild of the model repeats little."""
+
+    is_suitable: bool | None = None  # see `has_predictable_code`
+    layout: object = None  # of the model to which `lengths` applies
+    lengths: dict[int, int] = field(default_factory=dict)  # of the runs without a finding, by seed
+
+
+@dataclass
+class Walk:
+    """A run on live objects."""
+
+    start: State | None = None  # None if starting has failed
+    taken: list[tuple[int, State]] = field(default_factory=list)  # each step and its target
+    failures: Sequence[str] = ()  # the properties that it violates, or whose goal it reaches
+    is_doubtful: bool = False  # only the graph can judge it, for example because it has a cycle
+
+
+def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRuns | None:
+    """Return what samples the builder's latest model on live objects; None if the graph must."""
+    if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
+        return None
+    network = builder.system.network
+    nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
+    if not all(isinstance(node, Blueprint) for node in nodes):
+        return None
+    has_failed_to_start = [step.action for step in sampler.model.steps] == ["start"]
+    # A step property compares two states of one node.
+    if has_failed_to_start or network.every_step or not has_direct_steps(builder.compiler):
+        return None
+    if memory.is_suitable is None:
+        memory.is_suitable = has_predictable_code(builder.lowering.nodes)
+    return LiveRuns(builder, sampler, memory) if memory.is_suitable else None
+
+
+def has_predictable_code(classes: ClassNodes) -> bool:
+    """Return whether handlers may run without the guards, and with the interpreter's set order.
+
+    The graph tries the other orders of a set, and gives the same runs under every hash seed.
+    """
+    shared = classes.guards.shared
+    if not shared.traits.is_predictable or shared.harmless:
+        return False
+    if any(stubs.patches for stubs in classes.stubs.values()):
+        return False
+    initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
+    nodes = [state.restore() for state in initial]
+    return not any(set_warnings(classes.network, nodes, shared.scan, keeps_sets=True))
+
+
+class LiveRuns:
+    """Executes runs for a strategy, and passes their counts and findings to `sampler`."""
+
+    def __init__(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> None:
+        self.builder = builder
+        self.sampler = sampler
+        if memory.layout is not sampler.model.layout:
+            memory.layout = sampler.model.layout
+            memory.lengths.clear()
+        self.lengths = memory.lengths
+        self.rng = Random(0)  # each run sets its own seed
+        self.executor = builder.make_executor(DirectExecutor, self.rng, trusts_properties=True)
+        self.model = self.executor.model
+        self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
+        self.is_bounded = bool(self.model.constraints or self.executor.within)
+        self.observer = self.make_observer()
+        self.followed = 0  # runs
+
+    def make_observer(self) -> Observer:
+        sampler = self.sampler
+        properties = enumerate(sampler.model.properties)
+        return Observer(self.executor, [prop for n, prop in properties if n in sampler.pending])
+
+    def sample(self, seed: int, weigh: Weigh | None = None) -> bool:
+        """Execute, count and record one run, and return whether it has found anything.
+
+        Without `weigh`, all enabled steps are equally likely. Raises StopSampling.
+        """
+        sampler = self.sampler
+        sampler.require_budget()
+        sampler.pause()
+        if seed in self.lengths:
+            self.count(self.lengths[seed])
+            return False
+        if self.is_wasteful():
+            raise NeedsGraph
+        return sampler.guarded(self.judge, seed, weigh)
+
+    def count(self, length: int) -> None:
+        self.sampler.count(length)
+        self.sampler.live_runs += 1
+
+    def is_wasteful(self) -> bool:
+        sampler = self.sampler
+        assert self.executor.objects is not None
+        repeats = self.executor.objects.repeated_inputs
+        return (
+            repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
+            or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
+            # The graph ends a run where any step raises, so it could not follow a run past there.
+            or EXCEPTION not in sampler.pending
+        )
+
+    def judge(self, seed: int, weigh: Weigh | None) -> bool:
+        sampler = self.sampler
+        walk = self.walk(seed, weigh)
+        if not (walk.failures or walk.is_doubtful or sampler.run_count + 1 in SPOT_CHECKS):
+            self.lengths[seed] = len(walk.taken)
+            self.count(len(walk.taken))
+            return False
+        self.followed += 1
+        run = self.follow(walk)
+        if isinstance(run, str) or (walk.failures and not run.violations):
+            self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
+            raise NeedsGraph
+        self.count(len(run.steps))
+        if not run.violations:
+            self.lengths[seed] = len(run.steps)
+            return False
+        sampler.record(run)
+        self.observer = self.make_observer()
+        return True
+
+    def report(self, walk: Walk, seed: int, weigh: Weigh | None, reason: str) -> None:
+        """Record the failures that the graph does not confirm, unless the user's code is why."""
+        self.builder.verify()  # a handler that changes a global is refused
+        # A property may change its arguments. Such a failure goes away if they are rebuilt.
+        self.executor.trusts_properties = False
+        self.observer = self.make_observer()
+        for name in self.walk(seed, weigh).failures if walk.failures else ():
+            self.sampler.disagreements[name] = (
+                f"run {self.sampler.run_count + 1} fails on live objects, but does not replay:"
+                f" {reason}"
+            )
+
+    # ---- on live objects -------------------------------------------------------------------------
+
+    def walk(self, seed: int, weigh: Weigh | None) -> Walk:
+        """Execute a run until it fails, ends or reaches the step limit."""
+        self.rng.seed(seed)
+        weights = None if weigh is None else weigh(self.rng)
+        walk = Walk()
+        try:
+            self.extend(walk, weights)
+        except (RebuildModel, MemoryError):
+            raise
+        except (Unobservable, Unrepeatable):
+            raise NeedsGraph from None
+        except HandlerError:
+            walk.failures = [NO_EXCEPTION]
+        except Exception:  # a mistake in the model, of which the graph gives the usual report
+            walk.is_doubtful = True
+        walk.is_doubtful |= self.observer.has_cycle
+        return walk
+
+    def extend(self, walk: Walk, weights: Mapping[int, float] | None) -> None:
+        executor = self.executor
+        observer = self.observer
+        random = self.rng.random
+        observer.reset()
+        state = walk.start = executor.start()
+        if self.is_bounded and not executor.is_within_bounds(state):
+            return
+        walk.failures = observer.visit(state)
+        for _ in range(self.sampler.max_steps):
+            if walk.failures:
+                return
+            candidates = executor.candidates(state)
+            awaits_rest = observer.awaits_rest
+            after = None
+            while after is None and candidates:
+                position = draw(candidates, weights, random())
+                index = candidates[position]
+                # Once the step is taken, the objects have left this state.
+                if awaits_rest and not self.is_node_step[index]:
+                    awaits_rest = False
+                    if failures := observer.failures_at_rest(state, candidates):
+                        walk.failures = failures
+                        return
+                after = executor.take(state, index)
+                if after is not None and self.is_bounded and not executor.is_within_bounds(after):
+                    # A step that leaves the bounds still counts as enabled.
+                    observer.exceeds_bounds(index)
+                    after = None
+                del candidates[position]
+            if after is None:
+                walk.failures = observer.failures_at_rest(state, []) if awaits_rest else ()
+                return
+            walk.taken.append((index, after))
+            walk.failures = observer.visit(after, self.is_node_step[index])
+            state = after
+        if not walk.failures and observer.awaits_rest:
+            walk.failures = observer.failures_at_rest(state, executor.candidates(state))
+
+    # ---- on the graph ----------------------------------------------------------------------------
+
+    @cached_property
+    def lockstep(self) -> NetworkLockstep:
+        assert self.builder.compiler is not None
+        tables = self.sampler.graph.rows
+        memos = PredicateMemos(tables.values)
+        return NetworkLockstep(self.executor, tables, memos, NO_CLAIMS, self.builder.compiler)
+
+    def follow(self, walk: Walk) -> Run | str:
+        """Return the same run on the graph, up to its first violation, or else what differs."""
+        lockstep = self.lockstep
+        if walk.start is None:
+            return "the nodes start without an exception"
+        try:
+            position = lockstep.follow(None, walk.start, lockstep.initial_rows)
+            initial = lockstep.initial_rows.index(position.row)
+            run = Run(self.sampler.graph, self.sampler.pending, initial)
+            for index, state in walk.taken:
+                choices = run.choices()
+                if run.violations:
+                    break
+                outcomes = {
+                    target.row: (step, target)
+                    for step, target in reversed(choices)
+                    if lockstep.counterparts[step] == index
+                }
+                if not outcomes:
+                    return f"step {len(run.steps) + 1} is not enabled"
+                position = lockstep.follow(position, state, outcomes)
+                run.take(*outcomes[position.row])
+        except Disagrees as disagrees:
+            subject, live, searched = disagrees.args[0]
+            return f"{subject} is {live}, and {searched} in the snapshot"
+        except (Inconclusive, Unrepeatable):
+            return "its states cannot be told apart or reached again"
+        run.choices()  # records an exception in the last state
+        return run
+
+
+def draw(steps: Sequence[int], weights: Mapping[int, float] | None, fraction: float) -> int:
+    """Return a position in `steps`, given a random number below 1.
+
+    A step of weight 0 is drawn only if all have that weight.
+    """
+    if weights is not None and len(steps) > 1:
+        shares = [weights[step] for step in steps]
+        remainder = fraction * sum(shares)
+        for position, share in enumerate(shares):
+            remainder -= share
+            if remainder < 0:
+                return position
+    return int(fraction * len(steps))

@@ -1,0 +1,307 @@
+"""Take the most common steps of a network without `fire`, which costs many times a handler call.
+
+A delivery, timeout or action that only changes its node and sends over working links needs none of
+the step compiler's generality. Every other step, and every other outcome, goes to the compiled
+step. These shortcuts only propose executions: `search` reports none that `fire` has not confirmed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from types import MethodType
+from typing import Any
+
+from roamcheck.model.classes.live import Chooser, InputLog, LiveCall, reporting_failures
+from roamcheck.model.classes.packets import is_atomic
+from roamcheck.model.compiler.channels import Removal, sort_key
+from roamcheck.model.compiler.faults.capacity import Capacity
+from roamcheck.model.compiler.faults.crashes import Crashes
+from roamcheck.model.compiler.faults.disconnects import Disconnects
+from roamcheck.model.compiler.faults.partitions import Partitions
+from roamcheck.model.compiler.faults.timer_resets import TimerResets
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.interface import Disabled, State, Step
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connection
+from roamcheck.nodes.sends import ResetTimer
+
+from .live_nodes import LiveState
+from .networks import NetworkExecutor, condition_of
+
+# These leave a handler's step as it is, unless a flag of its channel is set.
+PASSIVE_FAULTS = (Capacity, Crashes, Disconnects, Partitions, TimerResets)
+CHANNEL_FLAGS = ("fallen", "blocked")
+UNSEEN = object()
+COLLECTIONS = frozenset({list, tuple, dict, set})
+ORDINARY_SETS: Mapping[type, type] = {}
+
+
+def has_direct_steps(layout: NetworkCompiler) -> bool:
+    """Return whether a `DirectExecutor` can run the network, given that it has only class nodes."""
+    is_passive = all(type(fault) in PASSIVE_FAULTS for fault in layout.faults)
+    # A delivery that keeps its message counts only if it changes the state, which takes snapshots.
+    return is_passive and not layout.monitors and not layout.keeps_delivered
+
+
+@dataclass(slots=True)
+class Selector:
+    """Lists the steps that one slot's value allows. The answer for the latest value is kept."""
+
+    slot: int
+    select: Callable[[Any], Sequence[int]]
+    value: object = UNSEEN
+    steps: Sequence[int] = ()
+
+
+class DirectExecutor(NetworkExecutor):
+    """A faster executor for networks with `has_direct_steps`. Its states are plain tuples."""
+
+    compares_copies = False
+
+    def __init__(self, *arguments: Any, **keywords: Any) -> None:
+        super().__init__(*arguments, **keywords)
+        layout = self.layout
+        self.names = [*layout.nodes]  # they occupy the first slots
+        self.appends = [spec.append for spec in layout.slot_specs]
+        self.routes = [self.routes_from(name) for name in self.names]
+        self.shortcuts: dict[int, Callable[[State], State | None]] = {}
+        self.consumers: list[tuple[int, int]] = []  # (channel, step that needs a message there)
+        self.selectors: list[Selector] = []
+        self.unconditional: list[int] = []
+        # By node and then by event, the step that calls `timeout` or `act`.
+        self.triggered: list[dict[str, int]] = [{} for _ in self.names]
+        for index, step in enumerate(self.model.steps):
+            self.add_step(index, step)
+        self.selectors += [
+            Selector(slot, partial(self.offered_steps, steps))
+            for slot, steps in enumerate(self.triggered)
+            if steps
+        ]
+        has_start = any(layout.has_handler(name, "start") for name in self.names)
+        self.started = [] if has_start else [self.without_start(s) for s in self.unstarted]
+        # The calls of this execution that have returned LATER without making a choice.
+        self.deferred: dict[tuple[LiveState, int, int], object] = {}
+        self.has_deferred = False
+        self.has_chosen = False  # in the latest call
+
+    def routes_from(self, name: str) -> dict[str, int]:
+        """Return, by receiver, the slot to which a message is simply appended."""
+        layout = self.layout
+        return {
+            to: layout.slot[name, to]
+            for to in self.names
+            if (name, to) in layout.slot
+            and (name, to) not in layout.policy.synchronous
+            and layout.can_receive(to)
+        }
+
+    def add_step(self, index: int, step: Step) -> None:
+        """Record when a step may be enabled, and its shortcut if it has one."""
+        layout = self.layout
+        arguments = dict(step.arguments)
+        # A function move may have the name of a built-in step, but it serves no slot.
+        is_built_in = step.serves is not None or [*arguments] == ["node"]
+        is_plain = is_built_in and not step.guards and step.cost is None
+        slot, select = condition_of(self.model, step)
+        channel = arguments.get("from", ""), arguments.get("to", "")
+        if is_plain and step.action in ("timeout", "act"):
+            slot = layout.slot[arguments["node"]]
+            self.triggered[slot][step.action] = index
+            self.shortcuts[index] = partial(self.trigger, index, slot, step.action)
+            return
+        if is_plain and step.action == "deliver" and ("in doubt", *channel) not in layout.slot:
+            names = [(flag, *channel) for flag in CHANNEL_FLAGS]
+            flags = [layout.slot[name] for name in names if name in layout.slot]
+            pick = None if step.footprint.takes is not None else select
+            ends = channel[0], layout.slot[channel[1]]
+            self.shortcuts[index] = partial(self.deliver, index, slot, *ends, flags, pick)
+        if step.footprint.takes is not None:
+            self.consumers.append((slot, index))
+        elif step.action == "lose" and channel in layout.slot and layout.policy.is_fifo:
+            self.consumers.append((layout.slot[channel], index))
+        elif select is None:
+            self.unconditional.append(index)
+        else:
+            self.selectors.append(Selector(slot, partial(selected, select, (index,))))
+
+    def without_start(self, slots: Any) -> State:
+        return self.layout.started_state(self.layout.begin_step(slots))
+
+    def start(self) -> State:
+        self.deferred.clear()
+        self.has_deferred = False
+        state: Any = self.rng.choice(self.started) if self.started else super().start()
+        return tuple(state)
+
+    def candidates(self, state: State) -> list[int]:
+        found = [index for slot, index in self.consumers if state[slot]]
+        for selector in self.selectors:
+            value = state[selector.slot]
+            if value is not selector.value:
+                selector.steps = selector.select(value)
+                selector.value = value
+            found += selector.steps
+        return found + self.unconditional
+
+    def offered_steps(self, steps: dict[str, int], state: NodeState) -> list[int]:
+        """Return those of a node's steps for which it has a timer or an action."""
+        offered = []
+        for event, index in steps.items():
+            if state.up and offers(state.node, event):
+                offered.append(index)
+        return offered
+
+    def take(self, state: State, index: int) -> State | None:
+        shortcut = self.shortcuts.get(index)
+        return self.fire(state, index) if shortcut is None else shortcut(state)
+
+    def fire(self, state: State, index: int) -> State | None:
+        return super().take(state, index)
+
+    def deliver(
+        self,
+        index: int,
+        channel: int,
+        sender: str,
+        receiver: int,
+        flags: Sequence[int],
+        pick: Callable[[Any], Any] | None,
+        state: Any,
+    ) -> State | None:
+        """Deliver the head of a channel, or the message of an unordered one that `pick` selects."""
+        if not state[receiver].up or (flags and any(state[flag] for flag in flags)):
+            return self.fire(state, index)
+        messages = state[channel]
+        after = [*state]
+        if pick is None:
+            message = messages[0]
+            after[channel] = messages[1:]
+        else:
+            message = pick(messages).message
+            after[channel] = self.appends[channel](messages, (Removal(message),))
+        return self.react(index, state, after, receiver, "receive", (sender, message))
+
+    def trigger(self, index: int, slot: int, event: str, state: Any) -> State | None:
+        """Fire one of a node's timers, or do one of its actions."""
+        node = state[slot].node
+        if event == "timeout":
+            options = [name for name in node.timers() if not self.is_busy(state, slot, name)]
+        else:
+            options = [*node.actions()]
+        if len(options) > 1:
+            options.sort(key=sort_key)  # so that a seed means the same under every hash seed
+            self.rng.shuffle(options)
+        for option in options:
+            after = self.react(index, state, [*state], slot, event, (option,))
+            if after is not None:
+                return after
+        return None
+
+    def is_busy(self, state: State, slot: int, timer: str) -> bool:
+        """Return whether a timer names a peer with a message in flight."""
+        slots = self.layout.slot
+        name = self.names[slot]
+        if timer not in slots or timer == name:
+            return False
+        return any(state[slots[end]] for end in ((name, timer), (timer, name)) if end in slots)
+
+    def react(
+        self, index: int, state: Any, after: list[Any], slot: int, event: str, arguments: Any
+    ) -> State | None:
+        """Call a handler, and complete the state `after` with what it does."""
+        before = state[slot]
+        if self.deferred and (before.node, index, id(arguments[-1])) in self.deferred:
+            return None
+        call = HandlerCall(self.names[slot], event, arguments)
+        self.has_chosen = False
+        outcomes = outcomes_of(before.node, call, self.choose)
+        if not outcomes:
+            self.has_deferred = True
+            if self.has_chosen:  # another choice may be accepted
+                return self.fire(state, index)
+            # The value keeps the address in use.
+            self.deferred[before.node, index, id(arguments[-1])] = arguments[-1]
+            return None
+        node, sends = outcomes[0]
+        links = before.links
+        routes = self.routes[slot]
+        for send in sends:
+            if type(send) is tuple and send[0] in links and send[0] in routes:
+                channel = routes[send[0]]
+                after[channel] = self.appends[channel](after[channel], (send[1],))
+            elif type(send) is not ResetTimer:  # without time, that changes nothing
+                return self.finish(state, index, call, outcomes)
+        after[slot] = NodeState(node, links)
+        return tuple(after)
+
+    def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
+        """Let the compiled step route what a handler has sent, without calling it again."""
+        self.layout.answered = call, outcomes
+        try:
+            return self.fire(state, index)
+        finally:
+            self.layout.answered = None
+
+    def choose(self, options: Sequence[Any]) -> int:
+        self.has_chosen = True
+        return self.rng.randrange(len(options))
+
+
+def offers(state: LiveState, event: str) -> bool:
+    """Return whether a node has a timer for "timeout", or an action for "act"."""
+    node = state.restore()
+    is_timeout = event == "timeout"
+    if is_timeout and state.live.timers:
+        return True
+    query = "timers" if is_timeout else "actions"
+    if not hasattr(state.kind, query):
+        return False
+    try:
+        listed = getattr(node, query)()
+    except Exception:
+        listed = None  # the full query below reports it
+    if type(listed) in COLLECTIONS:
+        return bool(listed)
+    return bool(state.timers() if is_timeout else state.actions())
+
+
+def outcomes_of(state: LiveState, call: HandlerCall, choose: Chooser) -> list[Outcome]:
+    """As `LiveState.outcomes`, without the layers that an ordinary method does not need."""
+    event = call.event
+    *arguments, last = call.arguments
+    node = state.restore()
+    live = state.live
+    handler = getattr(node, event, None)
+    is_plain = type(handler) is MethodType and not takes_connection(handler.__func__, 3)
+    # A mutable action stands for a part of the node, which has to be looked up.
+    if not is_plain or (event == "act" and not is_atomic(last)):
+        return state.outcomes(call, choose)
+    effects = LiveCall(live, choose)
+    effects.event = event
+    if event == "timeout":
+        effects.timers.pop(last, None)
+    effects.running = tuple(effects.timers)
+    argument = effects.packer.for_handler(last, ORDINARY_SETS)
+    state.spoil()  # until the handler has accepted the event
+    token = CURRENT.set(effects)
+    try:
+        result = handler(*arguments, argument)  # type: ignore[misc]
+    except BaseException:
+        with reporting_failures(call):
+            raise
+    finally:
+        CURRENT.reset(token)
+    if effects.refusal is not None or not (result is None or result is LATER):
+        return state.outcomes(call, choose)  # it explains the mistake
+    if result is LATER:
+        return []
+    live.timers = effects.timers
+    live.history = InputLog(call, tuple(effects.script), state.history, state.history.length + 1)
+    return [(LiveState(state.objects, live), tuple(effects.sends))]
+
+
+def selected(select: Callable[[Any], object], steps: Sequence[int], value: Any) -> Sequence[int]:
+    return () if isinstance(select(value), Disabled) else steps

@@ -1,0 +1,218 @@
+"""`search` on live objects: it finds what `check` finds, and reports only what replays."""
+
+import random
+
+import pytest
+
+from roamcheck import LATER, Network, Node, check, search
+from roamcheck.checker.explorer.sampling import live_runs
+from roamcheck.checker.explorer.sampling import search as sampling
+from roamcheck.checker.live.observer import Observer
+from roamcheck.checker.options import STRATEGIES
+from roamcheck.nodes.errors import ModelError
+
+SEEN = []
+
+
+class Sender(Node):
+    def __init__(self):
+        self.count = 0
+
+    def actions(self):
+        return ["send"] if self.count < 3 else []
+
+    def act(self, action):
+        self.count += 1
+        self.send("b", [self.count])
+
+
+class Receiver(Node):
+    def __init__(self):
+        self.got = []
+
+    def receive(self, sender, message):
+        self.got += message
+
+
+class Resequencer(Receiver):
+    def receive(self, sender, message):
+        if message != [len(self.got) + 1]:
+            return LATER
+        self.got += message
+
+
+class Fragile(Receiver):
+    def receive(self, sender, message):
+        self.got.append(1 // self.choose([3, 3 - message[0]]))
+
+
+class Noting(Receiver):
+    def receive(self, sender, message):
+        self.got += message
+        self.note("b", 0)
+
+    def noted(self, word):
+        self.got.append(word)
+
+
+class Spinner(Receiver):
+    def timers(self):
+        return ["spin"] if len(self.got) == 2 else []
+
+    def timeout(self, name):
+        self.got.reverse()
+
+
+class Idler(Spinner):
+    def timeout(self, name):
+        pass
+
+
+def in_order(b):
+    return b.got == sorted(set(b.got))
+
+
+def is_complete(a, b):
+    return len(b.got) == a.count
+
+
+def has_started(b):
+    return bool(b.got)
+
+
+def has_all(b):
+    return len(b.got) == 3
+
+
+def is_not_two(b):
+    assert len(b.got) != 2
+
+
+def has_short_queue(net):
+    return len(net.in_flight) < 3
+
+
+def network(receiver=Receiver, **keywords):
+    return Network({"a": Sender(), "b": receiver()}, **keywords)
+
+
+CASES = {
+    "fifo": network(always=[in_order], sometimes=[has_all], when_quiescent=[is_complete]),
+    "unordered": network(order="any", always=[in_order]),
+    "deferred": network(Resequencer, order="any", always=[in_order], sometimes=[has_all]),
+    "blocked": network(Resequencer, losses=1, when_quiescent=[is_complete]),
+    "duplicate": network(duplicates=1, always=[in_order]),
+    "crash": network(crashes=1, when_quiescent=[is_complete]),
+    "partition": network(partitions=1, eventually_always=[is_complete]),
+    "disconnect": network(disconnects=1, when_quiescent=[is_complete]),
+    "leads-to": network(leads_to=[(has_started, has_all)]),
+    "assert": network(always=[is_not_two]),
+    "net": network(always=[has_short_queue]),
+    "constraint": network(constraint=lambda b: len(b.got) < 2, always=[is_not_two]),
+    "exception": network(Fragile),
+    "note": network(Noting, always=[in_order]),
+    "cycle": network(Spinner, terminates=True),
+}
+
+
+@pytest.fixture
+def no_spot_checks(monkeypatch):
+    monkeypatch.setattr(live_runs, "SPOT_CHECKS", ())
+
+
+@pytest.mark.usefixtures("no_spot_checks")
+@pytest.mark.parametrize("case", CASES)
+def test_it_finds_what_an_exhaustive_search_finds(case):
+    result = search(CASES[case], strategy="random", examples=60, compare=0)
+    assert result.stats.live_examples == result.stats.examples or case == "exception"
+    assert result.stats.live_examples
+    assert not result.disagreements
+    assert result.traces.keys() == check(CASES[case], audit=0).traces.keys()
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_every_live_run_is_a_run_of_the_model(case, monkeypatch):
+    monkeypatch.setattr(live_runs, "SPOT_CHECKS", range(100))
+    monkeypatch.setattr(live_runs.LiveRuns, "is_wasteful", lambda self: False)
+    stats = search(CASES[case], strategy="swarm", examples=15, compare=0).stats
+    assert stats.live_examples == stats.examples
+
+
+def test_a_state_whose_steps_change_nothing_is_quiescent():
+    def is_even(b):
+        return len(b.got) != 2
+
+    result = search(network(Idler, when_quiescent=[is_even]), strategy="random", examples=60)
+    assert "is_even" in result.traces
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("strategy", STRATEGIES)
+def test_a_seed_gives_the_same_runs(strategy):
+    def extent(seed):
+        model = network(losses=2, always=[in_order])
+        return search(model, strategy=strategy, examples=20, seed=seed).stats.extent()
+
+    assert extent(1) == extent(1)
+    assert extent(1).endswith("on live objects")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("stored_on_graph", [False, True])
+def test_a_stored_example_is_tried_first(stored_on_graph, tmp_path, monkeypatch):
+    def found_in(seed):
+        result = search(CASES["net"], database=tmp_path, seed=seed, compare=0)
+        return result["has_short_queue"].discovery.example
+
+    with monkeypatch.context() as patch:
+        if stored_on_graph:
+            patch.setattr(sampling, "live_runs", lambda *_: None)
+        found_in(0)
+    assert [found_in(seed) for seed in (1, 2, 3)] == [1, 1, 1]
+
+
+class Gambler(Receiver):
+    def receive(self, sender, message):
+        if message == [3]:
+            self.got.append(random.random())
+
+
+class Leaker(Receiver):
+    def receive(self, sender, message):
+        SEEN.append(message)
+        self.got = [2, 1] if len(SEEN) > 5 else []
+
+
+@pytest.mark.usefixtures("no_spot_checks")
+@pytest.mark.parametrize(("receiver", "reason"), [(Gambler, "random"), (Leaker, "SEEN")])
+def test_an_impure_handler_is_refused(receiver, reason):
+    with pytest.raises(ModelError, match=reason):
+        search(network(receiver, always=[in_order]), strategy="random", examples=20)
+
+
+class Picker(Receiver):
+    def receive(self, sender, message):
+        self.got = [*{sender, self.name}]
+
+
+def test_the_orders_of_a_set_are_left_to_the_graph():
+    assert not search(network(Picker), strategy="random", examples=3).stats.live_examples
+
+
+@pytest.mark.usefixtures("no_spot_checks")
+def test_a_property_that_changes_its_argument_raises_no_alarm():
+    def is_short(b):
+        b.got.append(0)
+        return len(b.got) < 5
+
+    result = search(network(always=[is_short]), strategy="random", examples=20)
+    assert not result.traces
+    assert not result.disagreements
+
+
+def test_a_failure_that_does_not_replay_is_a_disagreement(monkeypatch):
+    monkeypatch.setattr(Observer, "visit", lambda *_: ["in_order"])
+    result = search(network(always=[in_order]), strategy="random", examples=5)
+    assert not result.traces
+    assert "fails on live objects, but does not replay" in result.disagreements[0]
+    assert result.exit_code == 4

@@ -33,6 +33,24 @@ class SearchLoop:
 class FreezerCore: ...
 class ThawerCore: ...
 
+# identity.pxi
+
+class QuickEncoder:
+    def __init__(
+        self,
+        *,
+        recent: dict[int, tuple[str, Any]],
+        encoders: dict[type, Any],
+        shapes: dict[Any, Any],
+        dict_records: set[type],
+        set_encoder: object,
+        max_bytes: int,
+        entry_bytes: int,
+    ) -> None: ...
+    def identity(self, value: object) -> str | None: ...
+    def encode_tuple(self, items: tuple[Any, ...]) -> str | None: ...
+    def is_copy(self, first: object, second: object) -> bool: ...
+
 # guards.pxi
 class HookFilter:
     def __init__(

@@ -17,6 +17,7 @@ from libc.stdint cimport uint8_t as u8, uint16_t as u16, uint32_t as u32, uint64
 
 include "memoized.pxi"
 include "forms.pxi"
+include "identity.pxi"
 include "guards.pxi"
 include "kernels/common.pxi"
 include "kernels/tables.pxi"

@@ -34,8 +34,9 @@ from types import (
     ModuleType,
     NoneType,
 )
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
+from roamcheck import native
 from roamcheck.nodes.analysis.origins import is_standard as is_standard
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.class_caches import class_cache, on_forget
@@ -63,10 +64,19 @@ _derived: list[type] = []  # the keys of `encoders` that were filled on demand
 _references: dict[int, str] = {}  # by address
 _dict_records: set[type] = set()  # dataclasses whose identity is that of their __dict__
 _constant_nodes: dict[int, str] = {}  # by address: the serial; see `mark_constant_node`
+_shapes: dict[Encoder, Shape] = {}  # lets the native code do what these encoders do
 _serials = count()
 _recent: dict[int, tuple[str, Any]] = {}  # by address: the encoding, and the value itself
 _recent_bytes = 0
 _ancestors: dict[int, list[int]] = {}  # by thread: the mutable objects that are being encoded
+
+
+class Shape(NamedTuple):
+    """What the encoder of a frozen dataclass or of a subclass of tuple reads."""
+
+    tag: str
+    fields: tuple[str, ...] | None = None  # None for a tuple
+    declared: set[str] | None = None  # the names that an instance's `__dict__` may have
 
 
 class NestingError(ModelError, RecursionError):
@@ -82,6 +92,8 @@ def identity(value: Any) -> str:
     known = _recent.get(id(value))
     if known is not None:
         return known[0]
+    if _quick and (text := _quick.identity(value)):
+        return text
     try:
         text = (encoders.get(kind) or _add_encoder(kind))(value)
     except RecursionError:
@@ -157,6 +169,7 @@ def _release() -> None:
     """Stop keeping objects alive. One that lives on keeps its serial, and so its encoding."""
     clear_cache()
     _dict_records.clear()
+    _shapes.clear()
     with suppress(IndexError):
         while True:
             encoders.pop(_derived.pop(), None)
@@ -193,7 +206,7 @@ def is_copy(first: Any, second: Any) -> bool:
 
     It compares tuples and simple dataclasses part by part, which avoids encoding shared parts.
     """
-    if first is second:
+    if first is second or (_quick and _quick.is_copy(first, second)):
         return True
     kind = type(first)
     if kind is not type(second):
@@ -322,6 +335,8 @@ def _sequence(items: Iterable[Any]) -> str:
 
 def encode_tuple(items: tuple[Any, ...]) -> str:
     """Return `identity(items)` without caching it, for a tuple that is used only once."""
+    if _quick and (text := _quick.encode_tuple(items)):
+        return text
     for item in items:
         if type(item) not in PLAIN:
             break
@@ -379,6 +394,19 @@ encoders: dict[type, Encoder] = {  # by exact type; filled on demand
     BuiltinFunctionType: lambda value: "builtin" + _sequence((value.__name__, value.__self__)),
     partial: lambda value: _reference(value) + _sequence((value.func, value.args, value.keywords)),
 }
+_quick = None
+if native.is_built():
+    from roamcheck.native.extension import QuickEncoder
+
+    _quick = QuickEncoder(
+        recent=_recent,
+        encoders=encoders,
+        shapes=_shapes,
+        dict_records=_dict_records,
+        set_encoder=_frozenset,
+        max_bytes=CACHE_BYTES,
+        entry_bytes=ENTRY_BYTES,
+    )
 
 
 def _add_encoder(kind: type) -> Encoder:
@@ -521,11 +549,16 @@ def _instance_encoder(kind: Any) -> Encoder:
         parts = [f"{name}={identity(part)}" for name, part in sorted(attributes(value).items())]
         return f"{tag}[{content(value)};{','.join(parts)}]"
 
+    def encode_content(value: Any) -> str:
+        return f"{tag}[{content(value)}]"
+
     # Only two kinds of instance cannot change: an immutable built-in without room for attributes,
     # and a frozen dataclass. Any other is marked MUTABLE, and may be part of a cycle.
     if base is not None and base.__hash__ and base is not MappingProxyType:
         if not kind.__dictoffset__ and not _layout(kind)[0]:
-            return lambda value: f"{tag}[{content(value)}]"
+            if base is tuple:
+                _shapes[encode_content] = Shape(tag)
+            return encode_content
     elif base is None and is_dataclass(kind):
         params = vars(kind).get("__dataclass_params__")  # a plain subclass can gain attributes
         if params is not None and params.frozen:
@@ -557,6 +590,7 @@ def _dataclass_encoder(kind: Any, fallback: Encoder) -> Encoder:
             return fallback(value)
         return tag + encode_tuple((parts,) if is_single else parts)
 
+    _shapes[encode] = Shape(tag, tuple(names), declared if has_dict else None)
     return encode if declared.issuperset(slots) else fallback
 
 

@@ -1,4 +1,4 @@
-"""The native freezer and thawer give the same results and errors as the Python code."""
+"""The native freezer, thawer and encoder give the same results and errors as the Python code."""
 
 import dataclasses
 import datetime
@@ -12,7 +12,7 @@ from random import Random
 import pytest
 
 from roamcheck import Node, native
-from roamcheck.nodes.values import thawing, traversal
+from roamcheck.nodes.values import identity, thawing, traversal
 from roamcheck.nodes.values.forms import TUPLE, UnsupportedState, form_bytes
 from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.references import References
@@ -52,12 +52,12 @@ class Mixed(Slotted):
 
 class Stack(list):
     def __iter__(self):
-        raise AssertionError("an override must not be used")
+        return iter(())  # hides the content
 
 
 class Table(dict):
     def items(self):
-        raise AssertionError("an override must not be used")
+        return iter(())  # hides the content
 
 
 class Row(tuple):
@@ -192,6 +192,34 @@ def test_random_graphs_freeze_and_thaw_as_in_python(seed):
         for sets in ({}, CHOICE_SETS):
             expected = thawed(thawing.Thawer, form, references, sets)
             assert thawed(thawing.NativeThawer, form, references, sets) == expected
+
+
+def encodings(values):
+    identity.clear_cache()
+    texts = [identity.identity(value) for value in values]
+    identity.clear_cache()
+    return texts, [identity.encode_tuple((value, 10)) for value in values]
+
+
+def test_random_values_are_encoded_and_compared_as_in_python(monkeypatch):
+    def draw(seed):
+        graphs = Graphs(seed)
+        return graphs.key(5) if seed % 2 else graphs.record(1)
+
+    extended, incomplete = Entry(1, 2), Entry(1, 2)
+    vars(extended)["c"] = 3
+    del vars(incomplete)["a"]
+    unusual = [(extended,), (incomplete,), (1 << 20_000,), (float("nan"),), (Entry(1, 2),)]
+    deep = None
+    for _ in range(60):
+        deep = Entry(0, (deep,))
+    unusual += [deep, Entry((1, [2]), 3), frozenset({Entry(1, 2), Entry(0, 3)})]
+    values = [*map(draw, range(400)), *unusual]
+    others = [*map(draw, range(400)), *reversed(unusual)]
+    pairs = [*zip(values, others, strict=True), *zip(values, others[1:], strict=False)]
+    native_results = encodings(values), [identity.is_copy(*pair) for pair in pairs]
+    monkeypatch.setattr(identity, "_quick", None)
+    assert native_results == (encodings(values), [identity.is_copy(*pair) for pair in pairs])
 
 
 def test_common_values_need_no_python_method(monkeypatch):

@@ -14,12 +14,12 @@ import linecache
 import os
 import re
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from hashlib import sha256
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from pathlib import Path
-from types import ModuleType
+from types import CodeType, ModuleType
 from zipimport import zipimporter
 
 import roamcheck
@@ -106,17 +106,15 @@ class Project:
             del sys.modules[name]
         before = set(sys.modules)
         saved_path = sys.path[:]
-        saved_bytecode_setting = sys.dont_write_bytecode
         sys.modules.update(self.modules)
         sys.path[:] = [*self.roots, *saved_path, *self.fallback_roots]
         if self.path.stem in sys.stdlib_module_names:  # a queue.py must not break the checker
             sys.path.insert(0, STANDARD_LIBRARY)
         initial_path = sys.path[:]
-        # Cached bytecode misses an edit that keeps the file's size within the same second.
-        sys.dont_write_bytecode = True
         self.is_active = True
         try:
-            yield
+            with without_user_bytecode(self.sources):
+                yield
         finally:
             new = {name: sys.modules[name] for name in sys.modules.keys() - before}
             # A new submodule of a package that the caller had imported stays with the caller.
@@ -129,7 +127,6 @@ class Project:
             # The model may have extended `sys.path`, and needs those folders next time too.
             self.roots[:0] = [entry for entry in sys.path if entry not in initial_path]
             sys.path[:] = saved_path
-            sys.dont_write_bytecode = saved_bytecode_setting
             self.is_active = False
 
     def owns(self, name: str, module: ModuleType) -> bool:
@@ -214,6 +211,59 @@ class Project:
                     files[name] = Path(origin)
                     queue.append(name)
         return files
+
+
+@contextmanager
+def without_user_bytecode(model_modules: Container[str]) -> Iterator[None]:
+    """Write no bytecode for the user's files: it misses an edit of equal size within a second.
+
+    Python's switch covers all modules. But one that is imported only while a model runs would then
+    be compiled in every process, unless its installer had done that.
+    """
+    if sys.dont_write_bytecode:
+        yield
+        return
+    finder = InstalledCodeFinder(model_modules)
+    sys.dont_write_bytecode = True
+    sys.meta_path.insert(0, finder)
+    try:
+        yield
+    finally:
+        sys.dont_write_bytecode = False
+        if finder in sys.meta_path:
+            sys.meta_path.remove(finder)
+
+
+class InstalledCodeFinder:
+    """Finds what the other finders do, and lets roamcheck and libraries cache their bytecode."""
+
+    def __init__(self, model_modules: Container[str]) -> None:
+        self.model_modules = model_modules
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        # A finder that a library has put in front of this one may be the caller.
+        later = sys.meta_path[sys.meta_path.index(self) + 1 :] if self in sys.meta_path else []
+        specs = (each.find_spec(name, path, target) for each in later if hasattr(each, "find_spec"))
+        spec = next(filter(None, specs), None)
+        if spec and type(spec.loader) is SourceFileLoader and name not in self.model_modules:
+            file = spec.loader.path
+            if top_level(name) == "roamcheck" or not is_user_path(file):
+                spec.loader = CachingLoader(spec.loader.name, file)
+        return spec
+
+
+class CachingLoader(SourceFileLoader):
+    """Writes a module's bytecode although `sys.dont_write_bytecode` is set."""
+
+    def get_code(self, fullname: str) -> CodeType | None:
+        setting = sys.dont_write_bytecode
+        sys.dont_write_bytecode = False
+        try:
+            return super().get_code(fullname)  # runs none of the module's code
+        finally:
+            sys.dont_write_bytecode = setting
 
 
 @contextmanager

@@ -160,3 +160,21 @@ def test_the_suffix_may_be_in_upper_case(top, target):
     write("shop/limits.py", "STEP = 7")
     write("shop/MODEL.PY", model(top))
     assert check(target)["small"].trace is not None
+
+
+@pytest.mark.parametrize("may_write", [True, False])
+def test_only_installed_modules_get_bytecode(may_write, monkeypatch):
+    library = f"library_{may_write}"
+    write(f"site-packages/{library}.py")
+    write("limits.py", "STEP = 1")
+    write("net.py", model(f"import limits, {library}"))
+    monkeypatch.syspath_prepend(Path("site-packages").resolve())
+    monkeypatch.setattr(sys, "dont_write_bytecode", not may_write)
+    monkeypatch.setattr(sys, "pycache_prefix", None)
+    finders = [*sys.meta_path]
+    load("net.py")
+    del sys.modules[library]
+    cached = [file.name.partition(".")[0] for file in Path().rglob("*.pyc")]
+    assert cached == [library] * may_write
+    assert sys.meta_path == finders
+    assert sys.dont_write_bytecode is not may_write

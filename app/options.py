@@ -18,13 +18,13 @@ from roamcheck.checker.system import System
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, ModelError, UsageError
-from roamcheck.simulator.timing import Span
 from roamcheck.spec.readings import NAMED_SETS
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.model.scenario import Scenario
+    from roamcheck.simulator.timing import Span
 
 BOTH_WORLDS = "both"
 
@@ -284,7 +284,7 @@ class ByteSize(click.ParamType[int]):
         return int(float(match[1]) * 1024**exponent)
 
 
-class Seconds(click.ParamType[Span]):
+class Seconds(click.ParamType["Span"]):
     """A duration such as 20ms, or a range such as 5-50ms from which one is drawn."""
 
     name = "span"

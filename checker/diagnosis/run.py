@@ -18,9 +18,6 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.errors import RoamcheckError
 
-from .cycles import Budget, CycleSearch
-from .sizes import CountingBuilder, count_states, factors
-
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
 NOTE_WIDTH = 80
@@ -36,6 +33,10 @@ MIN_SAMPLE_STEPS = 4_000
 
 def diagnose(system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT) -> Diagnosis:
     """Return why the search of `system` goes on after `searched` states."""
+    # Most checks finish without a diagnosis.
+    from .cycles import Budget, CycleSearch
+    from .sizes import CountingBuilder, count_states, factors
+
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS))
     # Merging dict orders is sound only once it is verified, so the sample runs do without.

@@ -18,7 +18,6 @@ from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised
 from roamcheck.nodes.values.identity import canonical, distinct, identity
-from roamcheck.nodes.values.portable import portable_digest
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
@@ -60,6 +59,8 @@ class MergedSnapshot(Snapshot):
         return self.variants[0].form, self.variants[0].definition.references
 
     def portable_digest(self) -> str:
+        from roamcheck.nodes.values.portable import portable_digest  # only traces need it
+
         state = self.variants[0]
         attributes = portable_digest(state.form, state.definition.references)
         return repr((attributes, state.timers, self.has_failed))

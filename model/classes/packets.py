@@ -9,7 +9,6 @@ from typing import Any
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.freezing import Form, UnsupportedState, digest, freeze
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.nodes.values.portable import portable_digest
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.nodes.values.snapshot import Packet
@@ -31,6 +30,8 @@ class FrozenPacket(Packet):
         return thaw(self.form, self.references)
 
     def portable_digest(self) -> str:
+        from roamcheck.nodes.values.portable import portable_digest  # only traces need it
+
         return portable_digest(self.form, self.references)
 
     def frozen(self) -> tuple[Form, References]:

@@ -12,7 +12,6 @@ a known generator must give the known answer, or else generators are refused.
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import itertools
 from collections.abc import Iterator
@@ -31,9 +30,16 @@ LOWEST_ADDRESS = 1 << 16  # operating systems leave the memory below it unmapped
 HIDDEN_LOOPS = "a generator, whose loops cannot be read in this version of Python"
 
 
+def read_bytes(value: object, size: int) -> bytes:
+    """Return the first `size` bytes of an object."""
+    import ctypes  # slow to import, and few models need it
+
+    return ctypes.string_at(id(value), size)
+
+
 def read_words(value: object, size: int) -> list[int]:
     """Return the first `size` bytes of an object, as machine words."""
-    return memoryview(ctypes.string_at(id(value), size - size % WORD)).cast("P").tolist()
+    return memoryview(read_bytes(value, size - size % WORD)).cast("P").tolist()
 
 
 def stack_integers(generator: Any) -> list[int]:
@@ -145,7 +151,7 @@ def read_tee(tee: object) -> tuple[object, ...]:
     """Return the block of items that a `tee` shares with its twins, and its position there."""
     _, block = gc.get_referents(tee)  # the first is the class
     # Its other bytes are not initialized, so only these two fields are read.
-    address, position = unpack_from("Pi", ctypes.string_at(id(tee), tee.__sizeof__()), HEADER)
+    address, position = unpack_from("Pi", read_bytes(tee, tee.__sizeof__()), HEADER)
     if address != id(block):
         raise UnsupportedState("an itertools.tee, which cannot be read in this version of Python")
     return block, position

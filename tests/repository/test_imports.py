@@ -353,3 +353,17 @@ def test_machine_path_pattern_matches_paths_but_not_urls(folder: str) -> None:
     assert MACHINE_PATH.search(f"see /{folder}/here.txt")
     assert MACHINE_PATH.search(f'"/{folder}/here.txt"')
     assert not MACHINE_PATH.search(f"https://example.org/{folder}/here")
+
+
+@pytest.mark.integration
+def test_a_passing_check_imports_nothing_that_only_failures_need(tmp_path) -> None:
+    unneeded = {"ctypes", "decimal", "numpy", "roamcheck.checker.diagnosis.cycles"}
+    script = (
+        "import sys, roamcheck;"
+        " assert roamcheck.check('roamcheck.examples.classes.two_phase_commit').exit_code == 0;"
+        f" print({unneeded} & {{*sys.modules}})"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", script], check=True, capture_output=True, text=True, cwd=tmp_path
+    )
+    assert done.stdout == "set()\n"

@@ -17,8 +17,9 @@ from .memoized.engine import MemoizedSearch
 LOG = logging.getLogger("roamcheck")
 # The compiled engine imports NumPy and has a fixed cost per BFS level, so it pays only if many
 # states are left and the levels are wide. A long queue of unexpanded states indicates both. The
-# more states a search has found, the shorter a queue suffices.
-MIN_STATES_TIMES_QUEUE = 50_000_000
+# more states a search has found, the shorter a queue suffices. The limit is high because the native
+# loop of the memoized search is ahead on models of tens of thousands of states.
+MIN_STATES_TIMES_QUEUE = 600_000_000
 DECISION_INTERVAL = 1_000  # states
 # A queue above this share of all states predicts a much larger model. That is tested at the given
 # fraction of a fixed hand-over point.

@@ -1,7 +1,8 @@
 """Decide when the memoized search hands over to the compiled engine.
 
-The rules read only counts of states, and only at fixed counts. So a check takes the same path, and
-gives the same output, on every machine.
+The rules read only counts, and only at fixed numbers of states. So a check takes the same path, and
+gives the same output, on every machine. The constants are near the points at which both engines
+need the same time for the models of `benchmarks/speed_cases.py`.
 """
 
 from __future__ import annotations
@@ -17,9 +18,13 @@ from .memoized.engine import MemoizedSearch
 LOG = logging.getLogger("roamcheck")
 # The compiled engine imports NumPy and has a fixed cost per BFS level, so it pays only if many
 # states are left and the levels are wide. A long queue of unexpanded states indicates both. The
-# more states a search has found, the shorter a queue suffices. The limit is high because the native
-# loop of the memoized search is ahead on models of tens of thousands of states.
-MIN_STATES_TIMES_QUEUE = 600_000_000
+# more states a search has found, the shorter a queue suffices.
+MIN_STATES_TIMES_QUEUE = 400_000_000
+# A state counts this many times if the search records its edges or renames it, which is not native.
+SLOW_STATE_WEIGHT = 8
+# A value or an evaluated step costs the compiled engine more, by what it saves on this many states.
+STATES_PER_TABLE_ENTRY = 5
+MAX_DISCOUNTED_STATES = 1_000_000  # beyond that, the states need too much memory in Python
 DECISION_INTERVAL = 1_000  # states
 # A queue above this share of all states predicts a much larger model. That is tested at the given
 # fraction of a fixed hand-over point.
@@ -48,7 +53,11 @@ def note_missing_kernels() -> None:
 def hand_over_if_wide(search: MemoizedSearch) -> int | None:
     """Return the number of states at which to decide again, or None to hand over now."""
     states = len(search.states)
-    if states * queue_length(search) >= MIN_STATES_TIMES_QUEUE:
+    is_slow = search.keeps_edges or search.canonical is not None
+    weighted = SLOW_STATE_WEIGHT * states if is_slow else states
+    entries = len(search.values) + sum(search.evaluated)
+    discount = min(STATES_PER_TABLE_ENTRY * entries, MAX_DISCOUNTED_STATES)
+    if max(0, weighted - discount) * queue_length(search) >= MIN_STATES_TIMES_QUEUE:
         return hand_over()
     return states + DECISION_INTERVAL
 

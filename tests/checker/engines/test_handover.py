@@ -6,12 +6,14 @@ import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import ALL, Network, check, load, native
+from roamcheck import ALL, Network, Tell, check, load, native
 from roamcheck.checker.engines import auto, handover, reference
 from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.engines.memoized import engine as memoized
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.model.compiler.steps import DISTINCT_MESSAGES
 from roamcheck.model.effects import StepGroup
@@ -83,10 +85,36 @@ def toy_rule(monkeypatch):
     """Scale the rule down to toy models."""
     monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 50_000)
     monkeypatch.setattr(handover, "DECISION_INTERVAL", 100)
+    monkeypatch.setattr(handover, "STATES_PER_TABLE_ENTRY", 2)
+    monkeypatch.setattr(handover, "SLOW_STATE_WEIGHT", 4)
 
 
-def test_wide_search_hands_over_at_a_fixed_count(toy_rule):
-    assert states_at_hand_over(TwoPhase(4).model()) == 400
+@pytest.mark.parametrize("is_native", [True, False])
+def test_wide_search_hands_over_at_the_same_count_with_either_loop(
+    is_native, toy_rule, monkeypatch
+):
+    monkeypatch.setattr(memoized, "native", SimpleNamespace(is_built=lambda: is_native))
+    assert states_at_hand_over(TwoPhase(4).model()) == 500
+
+
+@dataclass(frozen=True)
+class Diary:
+    """A node with a different value in every state."""
+
+    received: tuple[int, ...] = ()
+
+    def receive(self, _, message):
+        return Diary((*self.received, message))
+
+
+def test_search_with_a_new_value_in_every_state_stays_in_python_while_it_fits(
+    toy_rule, monkeypatch
+):
+    system = load(Network({"diary": Diary()}, [], [Tell("diary", number) for number in range(5)]))
+    monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 1_000)
+    assert system.with_model(states_at_hand_over) is None
+    monkeypatch.setattr(handover, "MAX_DISCOUNTED_STATES", 150)
+    assert system.with_model(states_at_hand_over) == 200
 
 
 def test_deep_narrow_search_stays_in_python(toy_rule):

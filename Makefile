@@ -23,7 +23,18 @@ ONE_AT_A_TIME := $(shell command -v flock >/dev/null 2>&1 && echo flock $(VENV)/
 PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
 INSTALL_INPUTS := $(VENV)/build-tools $(VENV)/sources $(NATIVE_SOURCES)
-COMPILE := $(BIN)/python -m compileall -q build # as pip does with packages that are not linked: the first start is as fast as the next
+# Prints the dependencies, and those of the extras that are named after it.
+DEPENDENCIES := $(BIN)/python -c 'import sys, tomllib; project = tomllib.load(open("pyproject.toml", "rb"))["project"]; \
+	print(*project["dependencies"], *(name for extra in sys.argv[1:] for name in project["optional-dependencies"][extra]))'
+
+# $(call install,EXTRAS). The extension is compiled while pip installs the dependencies.
+# The last line does what pip does for packages that are not linked: the first start is as fast as the next.
+define install
+@$(BIN)/python -B -c 'import setup; setup.compile_ahead()' > /dev/null 2>&1 & \
+$(PIP) install $$($(DEPENDENCIES) $(1)) && wait
+@$(PIP) $(EDITABLE) . --no-deps
+@$(BIN)/python -m compileall -q build
+endef
 
 .PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types FORCE
 
@@ -125,21 +136,20 @@ clean:
 
 $(VENV)/installed-for-use: $(INSTALL_INPUTS)
 	@echo 'Compiling roamcheck and installing it into $(VENV) …'
-	@$(PIP) $(EDITABLE) '.'
-	@$(COMPILE)
+	$(call install,)
 	@touch $@
 
 # The spark extra brings a Java runtime, for machines that have none.
 $(VENV)/installed-for-sweep: $(INSTALL_INPUTS)
 	@echo 'Installing roamcheck with Z3, Hypothesis and Spark into $(VENV) …'
-	@$(PIP) $(EDITABLE) '.[guides,spark]'
-	@$(COMPILE)
+	$(call install,guides spark)
 	@touch $(VENV)/installed-for-use $@
 
+# Whoever works on roamcheck needs to see a compiler's errors.
+$(VENV)/installed-for-work: export ROAMCHECK_EXTENSION := required
 $(VENV)/installed-for-work: $(INSTALL_INPUTS)
 	@echo 'Installing roamcheck and its tools into $(VENV) …'
-	@ROAMCHECK_EXTENSION=required $(PIP) $(EDITABLE) '.[dev,guides,spark]'
-	@$(COMPILE)
+	$(call install,dev guides spark)
 	@touch $(VENV)/installed-for-use $(VENV)/installed-for-sweep $@
 
 $(VENV)/installed-for-docs: $(VENV)/made pyproject.toml

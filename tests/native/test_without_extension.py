@@ -1,0 +1,54 @@
+"""Whole commands in a process that cannot import the extension."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from roamcheck import native
+from support.commands import roamcheck
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+MAIN = (
+    f"import sys; sys.modules[{native.EXTENSION!r}] = None\n"
+    "from roamcheck.app.cli import main; main()"
+)
+
+pytestmark = pytest.mark.integration
+
+
+def without_extension(folder, *arguments):
+    command = [sys.executable, "-c", MAIN, *map(str, arguments)]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+
+
+def outcome(process):
+    record = json.loads(process.stdout)
+    verdicts = {name: prop["verdict"] for name, prop in record["properties"].items()}
+    return process.returncode, record["states"], record["transitions"], verdicts
+
+
+@pytest.mark.parametrize(
+    ("model", "options", "notes"),
+    [
+        ("classes/two_phase_commit.py", (), 0),
+        ("two_phase_commit.py", ("--set=workers=6", "--no-reduction"), 1),
+    ],
+    ids=["small", "large"],
+)
+def test_results_are_the_same_and_only_a_large_search_has_a_note(model, options, notes, tmp_path):
+    command = ("check", EXAMPLES / model, *options, "--json=-")
+    process = without_extension(tmp_path, *command)
+    assert outcome(process) == outcome(roamcheck(*command, cwd=tmp_path))
+    assert " ".join(process.stderr.split()).count("without its C extension") == notes
+
+
+@pytest.mark.parametrize("option", ["--checkpoint=saved", "--max-memory=1G", "--engine=spark"])
+def test_an_option_of_the_kernels_is_refused_with_the_fix(option, tmp_path):
+    process = without_extension(tmp_path, "check", EXAMPLES / "two_phase_commit.py", option)
+    assert process.returncode == 2
+    (line,) = process.stderr.splitlines()
+    assert "is unavailable" in line
+    assert native.REINSTALL in line

@@ -255,7 +255,7 @@ class Thawer:
             fill(value, self.values(content))
 
 
-FastThawer = Thawer
+FastThawer: type[Thawer] = Thawer
 if native.is_built():
     from roamcheck.native.extension import ThawerCore
 

@@ -375,7 +375,7 @@ def shared_names(names: tuple[str, ...], is_sorted: bool) -> tuple[str, ...]:
     return tuple(map(str.__str__, sorted(names) if is_sorted else names))
 
 
-FastFreezer = Freezer
+FastFreezer: type[Freezer] = Freezer
 if native.is_built():
     from roamcheck.native.extension import FreezerCore
 

@@ -5,7 +5,7 @@
 cdef class StubbornArrays:
     """The dependency relations for stubborn sets. Sets of steps are bit masks."""
 
-    cdef public const u64[:, :, ::1] conflicts  # [variant, step, word] the steps that it conflicts with
+    cdef public const u64[:, :, ::1] conflicts  # [variant, step, word] its conflicting steps
     # [variant, step, reason, word] the steps that may enable it, given why it is disabled
     cdef public const u64[:, :, :, ::1] enablers
     cdef const u64[:, ::1] drainers  # [slot, word] the steps that may leave the slot idle

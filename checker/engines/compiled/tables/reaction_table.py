@@ -17,7 +17,7 @@ from roamcheck.checker.engines.compiled.predicates import BatchPredicates
 from roamcheck.model.effects import Effect, StepGroup
 from roamcheck.model.interface import Model, Slot, SlotItem, Value
 from roamcheck.native.extension import APPENDS, FAILED
-from roamcheck.nodes.values.identity import identity, is_same
+from roamcheck.nodes.values.identity import identity
 
 from .check_tables import CheckTables
 from .column import Column
@@ -93,14 +93,16 @@ class InternedReactions(ValueTable):
         append to a written slot is applied here. Other appends, and the budget cost, are looked up
         later by the slot's current value.
         """
-        changed: dict[Slot, Value] = {}
+        new_ids: dict[Slot, int] = {}
         looked_up: list[tuple[Slot, int]] = []  # with the trie node that yields the new value
         for slot, value in effect.writes:
-            if slot == takes or not is_same(value, self.values[old[slot]]):
-                changed[slot] = value
+            new_id = self.intern(slot, value)
+            if slot == takes or new_id != old[slot]:
+                new_ids[slot] = new_id
         for slot, messages in effect.sends:
-            if slot in changed:
-                changed[slot] = self.model.layout.slots[slot].append(changed[slot], messages)
+            if slot in new_ids:
+                append = self.model.layout.slots[slot].append
+                new_ids[slot] = self.intern(slot, append(self.values[new_ids[slot]], messages))
             else:
                 looked_up.append((slot, self._append_node(slot, messages)))
         if group.step.cost is not None:
@@ -108,11 +110,9 @@ class InternedReactions(ValueTable):
             if group.key not in self._cost_nodes:
                 self._cost_nodes[group.key] = self._update_node(spend)
             looked_up.append((budget_slot, self._cost_nodes[group.key]))
-        new_ids = {}
         delta = self._unchanged  # what the writes XOR into the fingerprint
         keys = self.key.items
-        for slot, value in changed.items():
-            new_id = new_ids[slot] = self.intern(slot, value)
+        for slot, new_id in new_ids.items():
             # The kernel accounts for the receive itself, so start from the channel's tail.
             old_id = self.tail[old[slot]] if slot == takes else old[slot]
             delta = tuple(map(xor, delta, map(xor, keys[old_id], keys[new_id])))

@@ -71,8 +71,14 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self, model: Model, max_states: int | None, max_depth: int | None, first: bool
     ) -> None:
         """Set up the search. With `first`, it stops once a trace decides the check's outcome."""
-        reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
         MemoTables.__init__(self, model)
+        self.predicates = PredicateMemos(self.values)
+        self.start_afresh(max_states, max_depth, first)
+
+    def start_afresh(self, max_states: int | None, max_depth: int | None, first: bool) -> None:
+        """Forget all states and findings, but keep the memo tables."""
+        model = self.model
+        reference.ReferenceSearch.__init__(self, model, max_states, max_depth, first)
         self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
         if model.hints.symmetry is not None:
             self.canonical = model.hints.symmetry.representatives(self.values)
@@ -84,7 +90,6 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         # is the kind of model that does not declare quiescence.
         self.seeks_early_lasso = first and not self.declares_quiescence
         self.failed_state: int | None = None  # the state whose expansion raised
-        self.predicates = PredicateMemos(self.values)
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
         self.invariant_checks: list[list[Check]] = []

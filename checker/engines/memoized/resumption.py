@@ -1,7 +1,8 @@
 """Continue a memoized search after its model has been rebuilt with a larger branch limit.
 
 The added steps are disabled in every state expanded so far, or the old limit would have been
-exceeded there. So the states and their order stay valid, and only the step indices change.
+exceeded there. So the states and their order stay valid, and only the step indices change. A search
+that cannot continue starts again, but keeps its memo tables.
 """
 
 from __future__ import annotations
@@ -22,26 +23,26 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     """Keep the search for the rebuilt model, if a branch limit has ended it.
 
     A branch limit bounds the outcomes of one handler call. The search is stored in the hints that
-    outlive a rebuild. The steps already counted in the failed state are subtracted.
+    outlive a rebuild. The steps already counted in the failed state are subtracted. Without a
+    `failed_state`, the search will start afresh.
     """
-    model, i = search.model, search.failed_state
-    if not isinstance(failed.cause, BranchLimitExceeded):
+    model = search.model
+    # `learned` is None if the model keeps nothing across rebuilds.
+    if not isinstance(failed.cause, BranchLimitExceeded) or model.hints.learned is None:
         return
-    # `learned` is None if the model keeps nothing across rebuilds. `i` is the state whose expansion
-    # raised, and is None if this search recorded no such state.
-    if model.hints.learned is None or i is None:
-        return
+    model.hints.learned[MemoizedSearch] = search
     # A violated guard (a condition on a step's source state) records a pruned edge for each outcome
     # of a handler. The rebuilt model has more outcomes, so the stored edges would be incomplete,
     # and the search must start afresh.
     if search.keeps_edges and any(step.guards for step in model.steps):
+        search.failed_state = None
+    if (i := search.failed_state) is None:
         return
     # State i will be expanded again. Replay its steps up to the one that exceeds the limit, and
     # take back their counts. A pruned step, whose `after` is None, was never counted.
     with suppress(BranchLimitExceeded):
         for step, after in search.transitions(search.states[i], bool(search.quiescent[i])):
             search.fired[step] -= after is not None
-    model.hints.learned[MemoizedSearch] = search
 
 
 def resume_or_start(
@@ -63,6 +64,8 @@ def resume_or_start(
         moved = [indices.get((step.action, step.arguments), -1) for step in search.model.steps]
         if len(indices) == len(model.steps) and -1 not in moved and moved == sorted(moved):
             renumber_steps(search, model, moved)
+            if search.failed_state is None:
+                search.start_afresh(max_states, max_depth, first)
             return search
     return MemoizedSearch(model, max_states, max_depth, first)
 

@@ -157,6 +157,40 @@ def test_hand_over_repeats_no_handler_of_a_network(order, early_hand_over, evalu
     assert len(evaluations) == len(set(evaluations)) > 0
 
 
+@dataclass(frozen=True)
+class Climber:
+    """Counts on its own, and has two outcomes only at the top."""
+
+    height: int = 0
+
+    def timers(self):
+        return {"tick": 1} if self.height < 6 else {}
+
+    def timeout(self, _):
+        yield Climber(self.height + 1), []
+        if self.height == 5:
+            yield Climber(7), []
+
+
+@pytest.mark.parametrize("options", [{}, {"max_memory": 1 << 30}], ids=str)
+def test_branch_limit_met_by_the_reduction_repeats_only_that_step(
+    options, evaluations, monkeypatch
+):
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 200)
+    network = Network({f"n{number}": Climber() for number in range(6)}, [])
+
+    def explore(model):
+        result = auto.explore(model, reduce=True, **options)
+        if result.failed is not None:
+            raise result.failed.cause
+        return result
+
+    result = load(network).with_model(explore)
+    assert result.reductions
+    assert result.counts.quiescent == 2**6
+    assert len(evaluations) == len(set(evaluations)) + 1
+
+
 @pytest.mark.parametrize("reads", [(0,), (0, 3), (0, 2, 3)], ids=len)
 def test_hand_over_repeats_no_predicate(reads, early_hand_over):
     inputs = []

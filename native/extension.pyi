@@ -333,24 +333,12 @@ def write_edges(
     target_out: _U32,
     reaction_out: _U16,
 ) -> int: ...
-def list_transitions(
-    start: _U32,
-    size: _U16,
-    step: _U16,
-    is_recorded: _Bytes,
-    known_targets: _U32,
-    recorded_only: bool,
-    first: int,
-    row_out: _I32,
-    step_out: _U16,
-    target_out: _U32,
-) -> int: ...
 
 # kernels/graph.pxi
 
 def list_sources(source: _U32, alive: _Bytes, position: _I32, states: _I64) -> int: ...
 def write_induced_edges(
-    source: _U32, target: _U32, position: _I32, source_out: _I32, target_out: _I32, edge_out: _U32
+    source: _U32, target: _U32, position: _I32, source_out: _I32, target_out: _I32
 ) -> int: ...
 def find_components(
     offsets: _I64, next_edge: _I64, target: _I32, label: _I64, scratch: _I32
@@ -375,7 +363,6 @@ def trim_sources(
 def write_block_edges(
     states: _I64, lo: int, offsets: _I64, edges: _U32, position: _I32, source: _I32, target: _I32
 ) -> int: ...
-def write_successors(states: _I64, offsets: _I64, edges: _U32, targets: _U32) -> None: ...
 def write_selected_edges(
     first: int,
     degree: _U16,
@@ -384,7 +371,6 @@ def write_selected_edges(
     wanted: _Bytes,
     source: _U32,
     target: _U32,
-    reaction_out: _U16,
 ) -> int: ...
 def mark_fair_sccs(
     label: _I64,
@@ -399,17 +385,6 @@ def mark_fair_sccs(
     first: _I64,
     fair: _Bytes,
 ) -> None: ...
-def write_protocol_edges(
-    row: _I32,
-    step: _U16,
-    target: _U32,
-    is_protocol: _Bytes,
-    position: _I32,
-    source_out: _I32,
-    target_out: _I32,
-    step_out: _U16,
-) -> int: ...
-def renumber_sccs(label: _I64, kept: _Bytes, rank: _I64) -> int: ...
 def mark_parents(first: int, parents: _U32, wanted: _Bytes) -> None: ...
 def compact_states(indices: _U32, rows: _Rows, fingerprints: _U64, busy: _U16) -> None: ...
 

@@ -24,7 +24,6 @@ def write_induced_edges(
     const i32[::1] position,
     i32[::1] source_out,
     i32[::1] target_out,
-    u32[::1] edge_out,
 ):
     """Write the edges between states that have a 1-based `position`; return their number."""
     cdef i64 count = 0
@@ -35,7 +34,6 @@ def write_induced_edges(
             if u > 0 and v > 0:
                 source_out[count] = u - 1
                 target_out[count] = v - 1
-                edge_out[count] = e
                 count += 1
     return count
 
@@ -178,19 +176,6 @@ def write_block_edges(
     return count
 
 
-def write_successors(
-    const i64[::1] states, const i64[::1] offsets, const u32[::1] edges, u32[::1] targets
-):
-    """Write the concatenated successor lists of a block's `states` to `targets`."""
-    cdef i64 count = 0
-    cdef i64 i, e
-    with nogil:
-        for i in range(states.shape[0]):
-            for e in range(offsets[states[i]], offsets[states[i] + 1]):
-                targets[count] = edges[e]
-                count += 1
-
-
 def write_selected_edges(
     i64 first,
     const u16[::1] degree,
@@ -199,7 +184,6 @@ def write_selected_edges(
     const u8[::1] wanted,
     u32[::1] source,
     u32[::1] target,
-    u16[::1] reaction_out,
 ):
     """Write a block's edges whose reaction is `wanted`, and return their number."""
     cdef i64 count = 0
@@ -217,7 +201,6 @@ def write_selected_edges(
                 i += 1
             source[k] = first + i - 1
             target[k] = edges[e]
-            reaction_out[k] = reaction[e]
     return count
 
 
@@ -253,50 +236,6 @@ def mark_fair_sccs(
         for scc in range(fair.shape[0]):
             for slot in range(rows.shape[1]):
                 fair[scc] &= always_busy[scc, slot] <= served[scc, slot]
-
-
-def write_protocol_edges(
-    const i32[::1] row,
-    const u16[::1] step,
-    const u32[::1] target,
-    const u8[::1] is_protocol,
-    const i32[::1] position,
-    i32[::1] source_out,
-    i32[::1] target_out,
-    u16[::1] step_out,
-):
-    """Write the protocol steps whose target has a `position`, and return their number."""
-    cdef i64 n = 0
-    cdef i64 i, s
-    with nogil:
-        for i in range(row.shape[0]):
-            s = step[i]
-            if is_protocol[s] and target[i] != UNKNOWN_ID and position[target[i]] >= 0:
-                source_out[n] = row[i]
-                target_out[n] = position[target[i]]
-                step_out[n] = s
-                n += 1
-    return n
-
-
-def renumber_sccs(i64[::1] label, const u8[::1] kept, i64[::1] rank):
-    """Renumber the SCCs of the `kept` states by their least state, and return their number.
-
-    Other states get -1. `rank` is scratch space, initially -1.
-    """
-    cdef i64 count = 0
-    cdef i64 i, scc
-    with nogil:
-        for i in range(label.shape[0]):
-            scc = label[i]
-            if not kept[i]:
-                label[i] = -1
-                continue
-            if rank[scc] < 0:
-                rank[scc] = count
-                count += 1
-            label[i] = rank[scc]
-    return count
 
 
 def mark_parents(i64 first, const u32[::1] parents, u8[::1] wanted):

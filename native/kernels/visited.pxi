@@ -398,37 +398,3 @@ def write_edges(
                     index += 1
             degree[r] = index - before
     return index
-
-
-def list_transitions(
-    const u32[::1] start,
-    const u16[::1] size,
-    const u16[::1] step,
-    const u8[::1] is_recorded,
-    const u32[::1] known_targets,
-    bint recorded_only,
-    i64 first,
-    i32[::1] row_out,
-    u16[::1] step_out,
-    u32[::1] target_out,
-):
-    """Write the source, step and target of each candidate. Rows are numbered from `first`.
-
-    `known_targets` is indexed by candidate. With `recorded_only`, it instead lists the targets of
-    the recorded steps in order, and the return value is how many of them were consumed.
-    """
-    cdef i64 n = 0
-    cdef i64 count = 0
-    cdef i64 r, j
-    with nogil:
-        for r in range(start.shape[0]):
-            for j in range(start[r], start[r] + size[r]):
-                row_out[n] = first + r
-                step_out[n] = step[j]
-                if not recorded_only:
-                    target_out[n] = known_targets[j]
-                elif is_recorded[step[j]]:
-                    target_out[n] = known_targets[count]
-                    count += 1
-                n += 1
-    return count

@@ -8,7 +8,7 @@ edges that make the remaining changes, and the driver finds their strongly conne
 from __future__ import annotations
 
 from collections.abc import Collection
-from functools import partial, reduce
+from functools import reduce
 from operator import xor
 from typing import TYPE_CHECKING
 
@@ -19,10 +19,7 @@ from roamcheck.checker.engines.compiled.cycles import cycle_candidates, scc
 from roamcheck.checker.engines.compiled.cycles.cycle_candidates import SlotChanges
 from roamcheck.checker.engines.compiled.cycles.termination import (
     Cycles,
-    ProtocolEdges,
-    budget_spent,
     classify_cycles,
-    enabled_steps,
     no_cycles,
 )
 from roamcheck.checker.engines.compiled.kernels.arrays import (
@@ -30,11 +27,9 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     U64,
     StateVectors,
 )
-from roamcheck.checker.engines.compiled.search import CompiledSearch
-from roamcheck.checker.engines.compiled.storage.store import Chunk
-from roamcheck.model.interface import StepKind
+from roamcheck.checker.engines.compiled.reconstruct import chunk_from_rows
 
-from .files import BLOCK_STATES, Change, read_frontier
+from .files import Change, read_frontier
 from .task_errors import raise_reported
 from .tasks import EdgeScan, partition_of
 
@@ -78,11 +73,8 @@ def check_cycles(search: DistributedSearch) -> Cycles:
     fingerprints, depths, labels = fingerprints[order], depths[order], labels[order]  # BFS order
     rows = load_state_vectors(search, fingerprints, depths, labels)
     return classify_cycles(
-        search.model,
-        edges=protocol_edges(search.expander.search, rows, fingerprints),
-        busy=search.expander.tables.busy.array,
-        spent=budget_spent(search.expander.search, rows),
-        rows=rows,
+        search.expander.search,
+        chunk_from_rows(search.expander.search, rows),
         depth=lambda i: int(depths[i]),
         path=lambda i: search.path(int(depths[i]), int(labels[i])),
     )
@@ -140,14 +132,10 @@ def states_on_cycles(
     positions = np.searchsorted(states, target)
     # A state without outgoing edges lies on no cycle.
     has_successor = states[np.minimum(positions, len(states) - 1)] == target
-    order = np.argsort(source_index[has_successor], kind="stable")
-    source_index = source_index[has_successor][order]
-    target_index = positions[has_successor][order]
-    component = scc.components(source_index, target_index, len(states))
-    # A state is on a cycle if its strongly connected component has another state.
-    cyclic = np.bincount(component, minlength=1)[component] > 1
-    cyclic[source_index[source_index == target_index]] = True  # self-loops
-    selected = first[cyclic]
+    cyclic = scc.on_cycles_of_edges(
+        source_index[has_successor], positions[has_successor], np.ones(len(states), np.uint8)
+    )
+    selected = first[cyclic.states]
     return (
         source[selected].view(np.uint64),
         depth[selected].astype(np.int64),
@@ -182,31 +170,3 @@ def load_state_vectors(
                 found = block.take(positions[in_block])
                 rows[wanted[in_block]] = search.expander.to_chunk(found).rows
     return rows
-
-
-def protocol_edges(search: CompiledSearch, rows: StateVectors, fingerprints: U64) -> ProtocolEdges:
-    """Return the protocol (not environment) transitions between the states `rows`, by index.
-
-    `fingerprints` are those of `rows`. Transitions to any other state are left out.
-    """
-    is_protocol_step = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
-    order = np.argsort(fingerprints)
-    busy = search.tables.busy.array[rows].sum(axis=1, dtype=np.uint16)  # slots that are not idle
-    states = Chunk(rows, fingerprints.reshape(-1, 1), busy, first=0)
-    edges = []
-    for lo in range(0, len(rows), BLOCK_STATES):
-        batch = states.part(lo, lo + BLOCK_STATES)
-        n = len(batch)
-        # The ones ask for all enabled steps of each state, without partial-order reduction.
-        search.expand(batch, np.ones(n, np.uint8))
-        candidates = search.candidates
-        row, indices = candidates.by_row(n)
-        step = candidates.step[indices]
-        successors = candidates.fingerprints[indices, 0]
-        # Find each successor among `rows`. For an absent one, the fingerprint there differs.
-        ranks = np.searchsorted(fingerprints[order], successors)
-        positions = order[np.minimum(ranks, len(fingerprints) - 1)]
-        inside = is_protocol_step[step] & (fingerprints[positions] == successors)
-        edges.append((lo + row[inside], positions[inside], step[inside]))
-    source, target, steps = (np.concatenate(column) for column in zip(*edges, strict=True))
-    return ProtocolEdges(source, target, steps, partial(enabled_steps, search, states))

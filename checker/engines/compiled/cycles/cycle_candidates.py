@@ -42,12 +42,11 @@ class SlotChanges(NamedTuple):
     target: I64  # [transition] the value after
 
 
-class ReactionEdges(NamedTuple):
-    """Edges sorted by source, each labelled with its reaction or UNKNOWN_REACTION."""
+class EdgeList(NamedTuple):
+    """Edges sorted by source."""
 
     source: U32
     target: U32
-    reaction: U16
 
 
 def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
@@ -187,7 +186,7 @@ def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
     )
 
 
-def candidate_edges(search: StateGraph) -> ReactionEdges | None:
+def candidate_edges(search: StateGraph) -> EdgeList | None:
     """Return the edges that may lie on a cycle, excluding those added by the cycle proviso.
 
     Returns None if the edges' memoized effects (reactions) are unknown, as after resuming, or if
@@ -206,9 +205,7 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
     wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
     wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
     # Start with empty arrays, so that there is always something to concatenate.
-    selected = [
-        ReactionEdges(np.empty(0, np.uint32), np.empty(0, np.uint32), np.empty(0, np.uint16))
-    ]
+    selected = [EdgeList(np.empty(0, np.uint32), np.empty(0, np.uint32))]
     blocks = iter(search.extents() if wanted.any() else ())
     # Read only a few blocks at a time, since the logs may be larger than memory.
     while group := list(islice(blocks, search.threads.max_tasks)):
@@ -227,7 +224,7 @@ def candidate_edges(search: StateGraph) -> ReactionEdges | None:
         )
         if sum(len(edges.source) for edges in selected) > MAX_EDGES:
             return None
-    return ReactionEdges(*(np.concatenate(column) for column in zip(*selected, strict=True)))
+    return EdgeList(*(np.concatenate(column) for column in zip(*selected, strict=True)))
 
 
 def reversible_reactions(search: StateGraph) -> Mask:
@@ -246,13 +243,12 @@ def reversible_reactions(search: StateGraph) -> Mask:
     return reversible
 
 
-def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> ReactionEdges:
+def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> EdgeList:
     """Return the edges whose memoized effect (`reaction`) is marked in `wanted`.
 
     `degree` and `edges` are the adjacency lists of consecutive states, from state `first` on.
     """
     source = np.empty(len(edges), np.uint32)
     target = np.empty(len(edges), np.uint32)
-    labels = np.empty(len(edges), np.uint16)
-    count = write_selected_edges(first, degree, edges, reaction, wanted, source, target, labels)
-    return ReactionEdges(source[:count].copy(), target[:count].copy(), labels[:count].copy())
+    count = write_selected_edges(first, degree, edges, reaction, wanted, source, target)
+    return EdgeList(source[:count].copy(), target[:count].copy())

@@ -21,7 +21,6 @@ from roamcheck.native.extension import (
     trim_sources,
     write_block_edges,
     write_induced_edges,
-    write_successors,
 )
 
 FULL_TRIM_STATES = 1 << 10  # graphs up to this size are trimmed to a fixed point
@@ -105,22 +104,18 @@ def on_cycles_of_edges(source: Integers, target: Integers, alive: U8) -> CyclicS
     position = np.zeros(len(alive), np.int32)
     states = np.empty(len(source), np.int64)
     count = list_sources(source, alive, position, states)
-    source, target, _ = induced_edges(source, target, position)  # a sink is on no cycle
+    source, target = induced_edges(source, target, position)  # a sink is on no cycle
     return _cyclic(states[:count], source, target)
 
 
-def induced_edges(source: Integers, target: Integers, position: I32) -> tuple[I32, I32, U32]:
-    """Select the edges between states that have a 1-based `position`.
-
-    Returns their endpoints as 0-based positions, and their indices in the input.
-    """
+def induced_edges(source: Integers, target: Integers, position: I32) -> tuple[I32, I32]:
+    """Return the edges between states that have a 1-based `position`, by 0-based positions."""
     source = np.ascontiguousarray(source, np.uint32)
     target = np.ascontiguousarray(target, np.uint32)
     new_source = np.empty(len(source), np.int32)
     new_target = np.empty(len(source), np.int32)
-    indices = np.empty(len(source), np.uint32)
-    count = write_induced_edges(source, target, position, new_source, new_target, indices)
-    return new_source[:count], new_target[:count], indices[:count]
+    count = write_induced_edges(source, target, position, new_source, new_target)
+    return new_source[:count], new_target[:count]
 
 
 def _cyclic(states: Integers, source: Integers, target: Integers) -> CyclicStates:
@@ -130,17 +125,6 @@ def _cyclic(states: Integers, source: Integers, target: Integers) -> CyclicState
     cyclic = np.bincount(labels, minlength=1)[labels] > 1
     cyclic[source[source == target]] = True
     return CyclicStates(states[cyclic], labels[cyclic])
-
-
-def successor_ids(graph: BlockGraph, states: Integers) -> Integers:
-    """Return the concatenated successors of the sorted `states`. Extra edges are unsupported."""
-    parts = [np.empty(0, np.uint32)]
-    for block in graph.blocks(False):
-        lo, hi = np.searchsorted(states, [block.first, block.first + len(block.degree)]).tolist()
-        local_ids = states[lo:hi].astype(np.int64) - block.first
-        parts.append(np.empty(int(block.degree[local_ids].sum()), np.uint32))
-        write_successors(local_ids, edge_offsets(block.degree), block.edges, parts[-1])
-    return np.concatenate(parts)
 
 
 def induced_subgraph(graph: BlockGraph, states: Integers, state_count: int) -> tuple[I32, I32]:

@@ -144,6 +144,14 @@ def test_cycle_detection_gives_the_same_result_when_candidate_edges_exceed_the_l
     assert summary(compiled.explore(model)) == expected
 
 
+@pytest.mark.parametrize("whistle", [False, True])
+def test_cycles_are_found_with_128_bit_fingerprints(whistle: bool) -> None:
+    model = ping_pong(TERMINATES, whistle=whistle)
+    assert summary(compiled.explore(model, fingerprint_bits=128)) == summary(
+        reference.explore(model)
+    )
+
+
 def squares(side: int) -> Model:
     """Return a model of two counters that toggles a light once both reach `side`."""
 

@@ -1,5 +1,5 @@
-# The parts of nodes/guards/ that run on every call of a handler. They decide nothing: they pass
-# over what is certainly harmless, and leave all else to the Python code.
+# The parts of nodes/guards/ and nodes/recording.py that run on every call of a handler. They decide
+# nothing: they pass over what is certainly of no interest, and leave the rest to the Python code.
 
 from cpython.dict cimport PyDict_GetItemWithError, PyDict_Next
 from cpython.object cimport PyObject
@@ -159,4 +159,76 @@ cdef bint has_recorded_globals(namespace, tuple recorded, unset) except -1:
         value = PyDict_GetItemWithError(namespace, recorded[index])
         if (<PyObject*>unset if value == NULL else value) != <PyObject*>recorded[half + index]:
             return False
+    return True
+
+
+cdef extern from "Python.h":
+    void set_c_tracer "PyEval_SetTrace"(ProfileFunction, PyObject*)
+    int line_of_frame "PyFrame_GetLineNumber"(ProfiledFrame*)
+    enum:
+        EVENT_LINE "PyTrace_LINE"
+
+cdef extern from *:
+    """
+    /* Later versions record lines with sys.monitoring, so they need not have this field. */
+    #if PY_VERSION_HEX < 0x030C0000
+    #define GUARDS_IS_TRACER(function) (PyThreadState_Get()->c_tracefunc == (function))
+    #else
+    #define GUARDS_IS_TRACER(function) 0
+    #endif
+    """
+    bint is_c_tracer "GUARDS_IS_TRACER"(ProfileFunction)
+
+
+@cython.final
+cdef class LineTracer:
+    """The trace function of nodes/recording.py on Python 3.11, without a Python call per event.
+
+    `watches` has a `LineWatch` by the address of its code.
+    """
+
+    cdef dict watches
+
+    def __init__(self, dict watches not None):
+        self.watches = watches
+
+    def __call__(self, frame, event, argument):
+        """Record nothing, if other code has saved the tracer and put it back with `settrace`."""
+
+    def install(self):
+        set_c_tracer(<ProfileFunction>record_line, <PyObject*>self)
+
+    def is_recording(self):
+        """Return whether the installed tracer still gets its events directly."""
+        return is_c_tracer(<ProfileFunction>record_line)
+
+
+cdef int record_line(
+    PyObject* installed, ProfiledFrame* frame, int event, PyObject* argument
+) except -1:
+    if event != EVENT_LINE:
+        return 0
+    try:
+        watch = (<LineTracer>installed).watches.get(address_of_code(frame))
+        if watch is not None:
+            line = line_of_frame(frame)
+            if line in watch.groups:
+                watch.hit(line)
+    except BaseException:
+        set_c_tracer(NULL, NULL)  # as the interpreter does when a Python tracer raises
+        raise
+    return 0
+
+
+def has_only_serials(str encoding not None, set serials not None):
+    """Return `serials.issuperset(SERIAL.findall(encoding))`; see nodes/values/identity.py."""
+    cdef Py_ssize_t start = encoding.find("\0")
+    cdef Py_ssize_t end
+    while start >= 0:
+        end = encoding.find("\1", start) + 1
+        if end == 0:
+            break
+        if encoding[start:end] not in serials:
+            return False
+        start = encoding.find("\0", end)
     return True

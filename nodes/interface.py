@@ -86,7 +86,7 @@ from .values.identity import (
     serialized_as,
 )
 from .values.set_order import call_order_free, node_view, single_result
-from .values.snapshot import Digested, Snapshot, is_snapshot, node_class, unpack
+from .values.snapshot import Digested, is_snapshot, node_class, unpack
 
 N = TypeVar("N")
 Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close | ResetTimer]
@@ -300,7 +300,7 @@ def timers_key(timers: Any) -> frozenset[str]:
 
 def call_actions(state: NodeState) -> tuple[Any, ...]:
     """Return the node's application actions, in an order that is the same in every process."""
-    if isinstance(state.node, Snapshot):
+    if is_snapshot(state.node):
         return state.node.actions()
     where = f"{type(state.node).__name__}.actions()"
     guard = MutationGuard(state.node, ())

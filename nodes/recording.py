@@ -21,6 +21,10 @@ from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
+from roamcheck import native
+
+if native.is_built():
+    from roamcheck.native import extension
 if TYPE_CHECKING:
     from _typeshed import TraceFunction
 
@@ -110,6 +114,9 @@ class Recorder:
             return None if watch is None else watch.trace
 
         self.trace_call = trace_call
+        self.native_tracer = None
+        if native.is_built() and MONITORING is None:
+            self.native_tracer = extension.LineTracer(self.watches)
 
     def start_monitoring(self) -> None:
         """Ask for the watched lines, including those that an earlier recorder has switched off."""
@@ -167,16 +174,21 @@ def traced(function: Callable[..., T], *args: Any) -> T:
     recorder = ACTIVE.get()
     if recorder is None or not (recorder.uses_settrace and recorder.watches):
         return function(*args)
-    tracer = recorder.trace_call
+    native_tracer = recorder.native_tracer
+    tracer = native_tracer or recorder.trace_call
     # There is only one trace function, and a debugger or coverage.py has the better claim to it.
     if (previous := sys.gettrace()) is not None:
         recorder.has_gaps |= previous is not tracer
         return function(*args)
-    sys.settrace(tracer)
+    if native_tracer is None:
+        sys.settrace(tracer)
+    else:
+        native_tracer.install()
     try:
         return function(*args)
     finally:
         if sys.gettrace() is tracer:
+            recorder.has_gaps |= native_tracer is not None and not native_tracer.is_recording()
             sys.settrace(None)
         else:  # a breakpoint has replaced it, or a stack overflow has removed it
             recorder.has_gaps = True

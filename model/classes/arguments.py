@@ -97,6 +97,8 @@ class ArgumentGuard:
                 self.attributes[watch.path] = is_observed[id(watch.target)]
 
     def watch_node(self, node: Node) -> list[tuple[Watch, bool]]:
+        if not self.attributes:
+            return []
         # Once there is a warning, only a refusal could add to it.
         paths = {p: flag for p, flag in self.attributes.items() if flag or not self.owner.warning}
         watches: list[Watch] = []

@@ -33,7 +33,7 @@ from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, al
 
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
-INTERVAL_GROWTH = 8
+INTERVAL_GROWTH = 16
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
 )

@@ -15,6 +15,7 @@ from io import StringIO
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
+from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, module_name, module_origin, top_level
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError, RebuildModel
@@ -26,6 +27,9 @@ from .mutation import ACTIVE
 from .purity import Guards
 from .watches import Watch, touched
 
+if native.is_built():
+    from roamcheck.native import extension
+
 T = TypeVar("T")
 # Code that the scan has cleared is still sampled, in case it reaches more than it names.
 FIRST_SAMPLES = 32
@@ -33,6 +37,14 @@ SAMPLE_INTERVAL = 256
 FIRST_RECORDS = 1_000  # calls kept for the trial; later ones only if they are sampled
 MAX_RECORDS = 2_000
 HISTORY_ADVICE = "use every_step to compare a node with its past, or keep history in a monitor node"
+
+
+def has_only_serials(encoding: str, serials: set[str]) -> bool:
+    return serials.issuperset(SERIAL.findall(encoding))
+
+
+if native.is_built():
+    has_only_serials = extension.has_only_serials
 
 
 class Record(NamedTuple):
@@ -77,8 +89,8 @@ class FunctionGuards(Guards):
 
         Returns whether there is shared state to `compare` after each run.
         """
-        serials = SERIAL.findall(encoding)
-        if not self.serials.issuperset(serials):
+        if not has_only_serials(encoding, self.serials):
+            serials = SERIAL.findall(encoding)
             for value in map(referent, serials):
                 # The encoding itself covers the attributes of the other objects.
                 if isinstance(value, type) or is_standard(type(value)):

@@ -245,6 +245,7 @@ def materialise(
 
 UNKNOWN_REACTION: int
 SHARDS: int
+SHARD_SHIFT: int
 UNKNOWN_STATE: int
 
 class ShardAddresses:

@@ -198,6 +198,23 @@ def memo_of_a_property_is_corrupted_during_the_search(patch):
     return told(FrozenLog(), "x", always=[has_no_x])
 
 
+class Reordered(Node):
+    def __init__(self):
+        self.table = {"p": 1, "q": 1}
+
+    def receive(self, sender, message):
+        self.table = dict(reversed(self.table.items()))
+
+
+def p_is_first(n):
+    return [*n.table] == ["p", "q"]
+
+
+def pool_misses_a_later_dict_order(patch):
+    patch.setattr(views.Lookalikes, "add", lambda *_: None)
+    return told(Reordered(), "x", always=[p_is_first])
+
+
 FAULTS = [
     freezing_rounds_a_counter_down,
     freezing_takes_true_for_one,
@@ -208,6 +225,7 @@ FAULTS = [
     analysis_misses_the_field_behind_a_property,
     projection_keeps_only_a_length,
     projection_puts_all_values_in_one_class,
+    pool_misses_a_later_dict_order,
     memo_of_handlers_ignores_the_message,
     memo_of_steps_ignores_the_node,
     memo_of_steps_loses_a_step,

@@ -253,7 +253,7 @@ class ObjectProperty:
     ) -> tuple[Hashable, dict[Hashable, Any]]:
         """Return the source of an argument's variants, and those by projection, its own first."""
         if type(node) is not MergedSnapshot:
-            return (key := node_identity(node)), {key: node}
+            return (encoding := node_identity(node)), {encoding: node}
         fields = self.fields(name, node.kind)
         key, has_order = self.views.projection(node.variants[0], fields)
         if not (has_order and node.is_merged):

@@ -415,11 +415,16 @@ def call_in_any_order(
     call: PropertyCall, seeks_true: bool | None, bindings: dict[str, str], arguments: dict[str, Any]
 ) -> bool | str:
     """Call a property under each order of the sets that it iterates over."""
-    views = {
-        name: value if name == "net" else with_views(bindings[name], value)
-        for name, value in arguments.items()
-    }
-    return decisive_result(partial(call, views), seeks_true)
+    views = {}
+    has_sets = False  # whether an argument may lead to a set whose order can be chosen
+    for name, value in arguments.items():
+        if name == "net" or isinstance(value, Node):
+            views[name] = value
+            has_sets = True
+        else:
+            views[name] = property_view(bindings[name], value)
+            has_sets |= views[name] is not value
+    return decisive_result(partial(call, views), seeks_true) if has_sets else call(views)
 
 
 def with_views(name: str, node: Any) -> Any:

@@ -397,10 +397,14 @@ class MemoTables:
         # Key on the emptiness of those channels, so that all their contents share one entry.
         if (reads, channels) not in self.key_functions:
             project = projection(tuple(slot for slot in reads if slot not in channels))
-            self.key_functions[reads, channels] = lambda row: (
-                project(row),
-                *[not values[row[slot]] for slot in channels],
-            )
+
+            def key(row: Row) -> Hashable:
+                parts = [project(row)]
+                for slot in channels:  # before Python 3.12, a comprehension costs another call
+                    parts.append(not values[row[slot]])
+                return tuple(parts)
+
+            self.key_functions[reads, channels] = key
         return self.key_functions[reads, channels]
 
     def evaluate_action(

@@ -259,6 +259,10 @@ class ModelBuilder(ABC):
         """Yield the code and the faults that a complete search did not exercise."""
         return iter(())
 
+    def has_skipped_orders(self) -> bool:
+        """Return whether the steps evaluated so far may have outcomes that were not tried."""
+        return False
+
     def lockstep(
         self, model: Model, search: MemoizedSearch | None, claims: Claims
     ) -> Lockstep | None:

@@ -54,7 +54,12 @@ class Claims(NamedTuple):
 
     properties: Collection[str]  # those that hold, and the goals that are unreachable
     found_exception: bool  # then an execution that raises is no news
-    skipped_orders: bool  # of sets or starts; then a step may have outcomes that the tables lack
+    # Whether it skipped orders of sets or starts, so that a step may have outcomes that the tables
+    # lack. This is asked only then, when this process has evaluated the step too.
+    skipped_orders: Callable[[], bool] = lambda: False
+
+
+NO_CLAIMS = Claims(properties=(), found_exception=True)
 
 
 class Lockstep:
@@ -211,7 +216,7 @@ class Lockstep:
             found = next(filter(None, differences.values()))
             if len(differences) > 1:
                 found = found._replace(searched=f"{found.searched}; no other outcome fits either")
-            if not self.claims.skipped_orders:
+            if not self.claims.skipped_orders():
                 raise Disagrees(found)
             self.continue_alone(state)
         self.agreed += 1

@@ -83,7 +83,7 @@ class NetworkLockstep(Lockstep):
         # The search lists the actions of every set order, so it may have more.
         for action in actions:
             if next(Comparison(has_sharing=False).matches(action, listed), None) is None:
-                if self.claims.skipped_orders:
+                if self.claims.skipped_orders():
                     raise Unrepeatable
                 self.disagree(subject, f"include {unpack(action)!r}", repr([*listed]))
 

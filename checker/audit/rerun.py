@@ -19,11 +19,10 @@ from roamcheck.checker.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.nodes.errors import RoamcheckError
 
-from .lockstep import Claims, Disagrees, Inconclusive
+from .lockstep import NO_CLAIMS, Disagrees, Inconclusive
 from .network_lockstep import NetworkLockstep
 
 MAX_STARTS = 200  # random starts, of which one has to give the trace's initial state
-NO_CLAIMS = Claims(properties=(), found_exception=True, skipped_orders=False)
 TakeOutput = Callable[[], str]  # returns what has been written since its last call
 
 

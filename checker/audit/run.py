@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import cache
 from math import isqrt
 
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
@@ -20,8 +21,6 @@ BASE_STEPS = 160  # about 50 ms
 PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
 MIN_STEPS = 40  # a search that has wrongly merged states has small counts
 DISAGREES = "the audit disagrees with the search"
-# One of these occurs in each warning that some orders of a set, or of starts, were not tried.
-ORDER_PHRASES = ("sorted(", "one order", "some of the orders")
 
 
 def default_budget(stats: Stats, model: Model) -> int:
@@ -90,7 +89,7 @@ def make_lockstep(
     claims = Claims(
         properties=claimed,
         found_exception=result.failure is not None,
-        skipped_orders=any(p in text for text in result.warnings for p in ORDER_PHRASES),
+        skipped_orders=cache(builder.has_skipped_orders),
     )
     model = result.model
     assert model is not None

@@ -48,6 +48,7 @@ from roamcheck.nodes.errors import (
     pass_interruption,
 )
 from roamcheck.nodes.recording import Recorder, recorded
+from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
@@ -270,6 +271,14 @@ class NetworkBuilder(ModelBuilder):
         yield from self.system.symmetry_notes()
         yield from map(Caveat, self.guards.warnings())
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
+
+    def has_skipped_orders(self) -> bool:
+        warnings = [*self.guards.warnings()]
+        if self.compiler is not None:
+            warnings += self.compiler.handler_warnings()
+        if self.lowering is not None:
+            warnings += self.lowering.own_warnings()
+        return any(isinstance(warning, SkippedOrders) for warning in warnings)
 
     def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
         if self.recorder is None or self.compiler is None:

@@ -32,6 +32,7 @@ from roamcheck.model.network import (
 )
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.identity import distinct, identity
+from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
 
 from .branching import EffectCache
@@ -412,7 +413,7 @@ class NetworkCompiler(NetworkLayout):
     def handler_warnings(self) -> Iterator[str]:
         yield from super().handler_warnings()
         if self.has_sampled_starts:
-            yield (
+            yield SkippedOrders(
                 "only some of the orders in which the nodes can start were tried, and a monitor or"
                 " a synchronous link can tell them apart; let fewer nodes send in start()"
             )

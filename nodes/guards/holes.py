@@ -16,13 +16,14 @@ from roamcheck.nodes.analysis.origins import Origin, format_places, location, or
 from roamcheck.nodes.analysis.reachability import CachedFunction, Scan
 from roamcheck.nodes.analysis.set_flow import SetFlow
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
+from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, external_name
 from .shared_state import SharedState
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
-OWN_SET = ONE_ORDER + "iterate over sorted(...) instead"
-LIBRARY_SET = ONE_ORDER + "repeat the check with another PYTHONHASHSEED"
+OWN_SET = SkippedOrders(ONE_ORDER + "iterate over sorted(...) instead")
+LIBRARY_SET = SkippedOrders(ONE_ORDER + "repeat the check with another PYTHONHASHSEED")
 CACHE = (
     "changes to the results of functools.cache at {} are not detected; if there are none, list"
     " the function in harmless"
@@ -119,7 +120,9 @@ def describe(
     places: Mapping[str, Sequence[str]], unreadable: Mapping[CodeType, set[str]]
 ) -> Iterator[str]:
     """Yield the warnings, given the places by template, and the risky names in unreadable code."""
-    yield from (text.format(format_places(where)) for text, where in places.items() if where)
+    for template, where in places.items():
+        if where:
+            yield type(template)(template.format(format_places(where)))  # keeps `SkippedOrders`
     if names := set[str]().union(*unreadable.values()):
         functions = format_places(code.co_qualname for code in unreadable if unreadable[code])
         yield NO_SOURCE.format(functions, ", ".join(sorted(names)))

@@ -144,8 +144,14 @@ class Enumeration:
         return any(len(each.iterated) > len(each.orders) for each in self.schedules)
 
 
+class SkippedOrders(str):
+    """A warning that some orders of a set, or of the nodes' starts, were not tried."""
+
+    __slots__ = ()
+
+
 def sample_warning(places: Iterable[str]) -> str:
-    return (
+    return SkippedOrders(
         f"a set is iterated at {format_places(sorted(places))}, and only some of its orders were"
         " tried; iterate over sorted(...)"
     )

@@ -15,7 +15,7 @@ from functools import cached_property
 from random import Random
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.audit.lockstep import Claims, Disagrees, Inconclusive
+from roamcheck.checker.audit.lockstep import NO_CLAIMS, Disagrees, Inconclusive
 from roamcheck.checker.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.live.direct import DirectExecutor, has_direct_steps
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes
 
 Weigh = Callable[[Random], Mapping[int, float]]  # returns one run's weights, by step
-NO_CLAIMS = Claims(properties=(), found_exception=True, skipped_orders=False)
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
 # The graph takes over once the work beyond one handler call per step exceeds these.
 MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state

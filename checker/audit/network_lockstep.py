@@ -12,7 +12,7 @@ from roamcheck.checker.live.structure import Comparison, Difference, short
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values.snapshot import is_snapshot, unpack
+from roamcheck.nodes.values.snapshot import Packet, is_snapshot, unpack
 
 from .lockstep import Claims, Disagrees, Lockstep, Position
 
@@ -89,6 +89,8 @@ class NetworkLockstep(Lockstep):
 
     def compare_slot(self, slot: int, live: Any, value_id: int) -> Difference | None:
         if slot >= len(self.names):
+            if is_same_channel(live, self.tables.values[value_id]):
+                return None
             return super().compare_slot(slot, live, value_id)
         name = self.names[slot]
         searched: Any = self.tables.values[value_id]
@@ -124,3 +126,15 @@ class NetworkLockstep(Lockstep):
         if live in self.current and self.compare_object(live.name, live, self.current[live]):
             live.spoil()
             raise Unrepeatable
+
+
+def is_same_channel(live: Any, searched: Any) -> bool:
+    """Return whether two tuples plainly have the same messages. False means nothing.
+
+    A packet's digest suffices, because `Wire` has compared the packet with the message.
+    """
+    if type(live) is not tuple or type(searched) is not tuple or len(live) != len(searched):
+        return False
+    return all(
+        a is b or (isinstance(a, Packet) and a == b) for a, b in zip(live, searched, strict=True)
+    )

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
 from math import isqrt
 
+from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.result import Result
 from roamcheck.checker.system import ModelBuilder
@@ -63,7 +65,10 @@ def audited(
             return result
         # Twice the depth of the search, because a random walk takes detours.
         max_length = min(2 * result.stats.depth + 10, MAX_LENGTH)
-        found = lockstep.run(budget or default_budget(result.stats, lockstep.model), max_length)
+        steps = budget or default_budget(result.stats, lockstep.model)
+        # One collection would walk all that the search has stored, and cost more than the audit.
+        with nullcontext() if budget else gc_disabled():
+            found = lockstep.run(steps, max_length)
     except KeyboardInterrupt:
         audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)
         return replace(result, audit=audit, stats=replace(result.stats, interrupted=True))

@@ -8,7 +8,6 @@ step. These shortcuts only propose executions: `search` reports none that `fire`
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from types import MethodType
 from typing import Any
@@ -22,20 +21,20 @@ from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.interface import Disabled, State, Step
-from roamcheck.nodes.class_node import CURRENT
+from roamcheck.model.interface import State, Step
+from roamcheck.nodes.class_node import CURRENT, DEFAULT_SECONDS
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connection
 from roamcheck.nodes.sends import ResetTimer
 
 from .live_nodes import LiveState
-from .networks import NetworkExecutor, condition_of
+from .networks import NetworkExecutor, Selector
 
 # These leave a handler's step as it is, unless a flag of its channel is set.
 PASSIVE_FAULTS = (Capacity, Crashes, Disconnects, Partitions, TimerResets)
 CHANNEL_FLAGS = ("fallen", "blocked")
-UNSEEN = object()
 COLLECTIONS = frozenset({list, tuple, dict, set})
+STRINGS = frozenset({str})
 ORDINARY_SETS: Mapping[type, type] = {}
 
 
@@ -44,16 +43,6 @@ def has_direct_steps(layout: NetworkCompiler) -> bool:
     is_passive = all(type(fault) in PASSIVE_FAULTS for fault in layout.faults)
     # A delivery that keeps its message counts only if it changes the state, which takes snapshots.
     return is_passive and not layout.monitors and not layout.keeps_delivered
-
-
-@dataclass(slots=True)
-class Selector:
-    """Lists the steps that one slot's value allows. The answer for the latest value is kept."""
-
-    slot: int
-    select: Callable[[Any], Sequence[int]]
-    value: object = UNSEEN
-    steps: Sequence[int] = ()
 
 
 class DirectExecutor(NetworkExecutor):
@@ -68,17 +57,16 @@ class DirectExecutor(NetworkExecutor):
         self.appends = [spec.append for spec in layout.slot_specs]
         self.routes = [self.routes_from(name) for name in self.names]
         self.shortcuts: dict[int, Callable[[State], State | None]] = {}
-        self.consumers: list[tuple[int, int]] = []  # (channel, step that needs a message there)
-        self.selectors: list[Selector] = []
-        self.unconditional: list[int] = []
         # By node and then by event, the step that calls `timeout` or `act`.
         self.triggered: list[dict[str, int]] = [{} for _ in self.names]
         for index, step in enumerate(self.model.steps):
-            self.add_step(index, step)
+            self.add_shortcut(index, step)
+        replaced = {index for steps in self.triggered for index in steps.values()}
+        self.selectors = [each for each in self.selectors if each.step not in replaced]
         self.selectors += [
-            Selector(slot, partial(self.offered_steps, steps))
+            Selector(index, slot, partial(offers, event))
             for slot, steps in enumerate(self.triggered)
-            if steps
+            for event, index in steps.items()
         ]
         has_start = any(layout.has_handler(name, "start") for name in self.names)
         self.started = [] if has_start else [self.without_start(s) for s in self.unstarted]
@@ -98,34 +86,25 @@ class DirectExecutor(NetworkExecutor):
             and layout.can_receive(to)
         }
 
-    def add_step(self, index: int, step: Step) -> None:
-        """Record when a step may be enabled, and its shortcut if it has one."""
+    def add_shortcut(self, index: int, step: Step) -> None:
         layout = self.layout
         arguments = dict(step.arguments)
         # A function move may have the name of a built-in step, but it serves no slot.
         is_built_in = step.serves is not None or [*arguments] == ["node"]
         is_plain = is_built_in and not step.guards and step.cost is None
-        slot, select = condition_of(self.model, step)
         channel = arguments.get("from", ""), arguments.get("to", "")
         if is_plain and step.action in ("timeout", "act"):
             slot = layout.slot[arguments["node"]]
             self.triggered[slot][step.action] = index
             self.shortcuts[index] = partial(self.trigger, index, slot, step.action)
-            return
         if is_plain and step.action == "deliver" and ("in doubt", *channel) not in layout.slot:
             names = [(flag, *channel) for flag in CHANNEL_FLAGS]
             flags = [layout.slot[name] for name in names if name in layout.slot]
-            pick = None if step.footprint.takes is not None else select
+            slot = layout.slot[channel]
+            footprints = self.model.hints.dynamic_footprints
+            pick = None if layout.policy.is_fifo else footprints[step.action, step.arguments][1]
             ends = channel[0], layout.slot[channel[1]]
             self.shortcuts[index] = partial(self.deliver, index, slot, *ends, flags, pick)
-        if step.footprint.takes is not None:
-            self.consumers.append((slot, index))
-        elif step.action == "lose" and channel in layout.slot and layout.policy.is_fifo:
-            self.consumers.append((layout.slot[channel], index))
-        elif select is None:
-            self.unconditional.append(index)
-        else:
-            self.selectors.append(Selector(slot, partial(selected, select, (index,))))
 
     def without_start(self, slots: Any) -> State:
         return self.layout.started_state(self.layout.begin_step(slots))
@@ -135,24 +114,6 @@ class DirectExecutor(NetworkExecutor):
         self.has_deferred = False
         state: Any = self.rng.choice(self.started) if self.started else super().start()
         return tuple(state)
-
-    def candidates(self, state: State) -> list[int]:
-        found = [index for slot, index in self.consumers if state[slot]]
-        for selector in self.selectors:
-            value = state[selector.slot]
-            if value is not selector.value:
-                selector.steps = selector.select(value)
-                selector.value = value
-            found += selector.steps
-        return found + self.unconditional
-
-    def offered_steps(self, steps: dict[str, int], state: NodeState) -> list[int]:
-        """Return those of a node's steps for which it has a timer or an action."""
-        offered = []
-        for event, index in steps.items():
-            if state.up and offers(state.node, event):
-                offered.append(index)
-        return offered
 
     def take(self, state: State, index: int) -> State | None:
         shortcut = self.shortcuts.get(index)
@@ -250,8 +211,11 @@ class DirectExecutor(NetworkExecutor):
         return self.rng.randrange(len(options))
 
 
-def offers(state: LiveState, event: str) -> bool:
+def offers(event: str, value: NodeState) -> bool:
     """Return whether a node has a timer for "timeout", or an action for "act"."""
+    if not value.up:
+        return False
+    state: LiveState = value.node
     node = state.restore()
     is_timeout = event == "timeout"
     if is_timeout and state.live.timers:
@@ -264,6 +228,12 @@ def offers(state: LiveState, event: str) -> bool:
     except Exception:
         listed = None  # the full query below reports it
     if type(listed) in COLLECTIONS:
+        # Strings need no copy, so the step can use this answer. A timer's duration is not used.
+        if listed and STRINGS.issuperset(map(type, listed)):
+            if is_timeout:
+                state.running_timers = dict.fromkeys(listed, DEFAULT_SECONDS)
+            else:
+                state.listed_actions = tuple(listed)
         return bool(listed)
     return bool(state.timers() if is_timeout else state.actions())
 
@@ -301,7 +271,3 @@ def outcomes_of(state: LiveState, call: HandlerCall, choose: Chooser) -> list[Ou
     live.timers = effects.timers
     live.history = InputLog(call, tuple(effects.script), state.history, state.history.length + 1)
     return [(LiveState(state.objects, live), tuple(effects.sends))]
-
-
-def selected(select: Callable[[Any], object], steps: Sequence[int], value: Any) -> Sequence[int]:
-    return () if isinstance(select(value), Disabled) else steps

@@ -112,6 +112,10 @@ class LiveObjects(ObjectLayer):
 class LiveState(Snapshot):
     """A live node after the inputs in `history`. No two of these are equal."""
 
+    # The answers to its queries, once they have been asked.
+    running_timers: Mapping[str, Any] | None = None
+    listed_actions: tuple[Any, ...] | None = None
+
     def __init__(self, objects: LiveObjects, live: LiveNode) -> None:
         assert live.history is not None, "an execution is longer than a node's history"
         self.objects = objects
@@ -168,18 +172,14 @@ class LiveState(Snapshot):
             return []
         return [(LiveState(self.objects, self.live), tuple(effects.sends))]
 
-    @cached_property
-    def running_timers(self) -> Mapping[str, Any]:
-        return dict(self.query("timers"))
-
-    @cached_property
-    def listed_actions(self) -> tuple[Any, ...]:
-        return tuple(self.query("actions"))
-
     def timers(self) -> Mapping[str, Any]:
+        if self.running_timers is None:
+            self.running_timers = dict(self.query("timers"))
         return self.running_timers
 
     def actions(self) -> tuple[Any, ...]:
+        if self.listed_actions is None:
+            self.listed_actions = tuple(self.query("actions"))
         return self.listed_actions
 
     def query(self, name: str) -> list[Any]:

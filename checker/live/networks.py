@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import partial
 from itertools import accumulate
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -32,7 +33,6 @@ from roamcheck.model.compiler.steps import (
 from roamcheck.model.interface import (
     Disabled,
     Guard,
-    Model,
     Property,
     PropertyKind,
     State,
@@ -60,10 +60,18 @@ if TYPE_CHECKING:
 
 MAX_STARTS = 100  # attempts to start one execution
 TIMEOUTS = ("timeout", "timeout too early")
-NO_MESSAGE = Disabled("the channel is empty")
+UNSEEN = object()
 
-# A slot, and a quick function of its value that returns `Disabled` only if a step is disabled.
-Condition = tuple[int, Callable[[Any], object] | None]
+
+@dataclass(slots=True)
+class Selector:
+    """A quick test of one slot, which fails only if a step is disabled. Its answer is kept."""
+
+    step: int
+    slot: int
+    test: Callable[[Any], object]
+    value: object = UNSEEN
+    passes: object = False
 
 
 class OneOutcomeFactory(StepFactory):
@@ -212,10 +220,28 @@ class NetworkExecutor(Executor):
         )
         super().__init__(model, rng)
         self.unstarted = [*layout.states_before_start()]
-        # Many steps share a condition, which is then tested once per state.
-        self.steps_by_condition: dict[Condition, list[int]] = {}
+        # Each step is in one of these, which tell cheaply that most steps are disabled.
+        self.consumers: list[tuple[int, int]] = []  # (channel, step that needs a message there)
+        self.selectors: list[Selector] = []
+        self.unconditional: list[int] = []
         for index, step in enumerate(model.steps):
-            self.steps_by_condition.setdefault(condition_of(model, step), []).append(index)
+            self.add_condition(index, step)
+
+    def add_condition(self, index: int, step: Step) -> None:
+        layout = self.layout
+        arguments = dict(step.arguments)
+        channel = arguments.get("from", ""), arguments.get("to", "")
+        selector = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
+        if step.footprint.takes is not None:
+            self.consumers.append((step.footprint.takes, index))
+        elif step.action == "lose" and selector is None and channel in layout.slot:
+            self.consumers.append((layout.slot[channel], index))
+        elif step.action == "act" and selector is None and [*arguments] == ["node"]:
+            self.selectors.append(Selector(index, layout.slot[arguments["node"]], layout.actions))
+        elif condition := selector or step.cost:
+            self.selectors.append(Selector(index, condition[0], partial(allows, condition[1])))
+        else:
+            self.unconditional.append(index)
 
     def start(self) -> State:
         """Start new objects in a random order."""
@@ -231,11 +257,17 @@ class NetworkExecutor(Executor):
         raise Unrepeatable
 
     def candidates(self, state: State) -> list[int]:
-        found: list[int] = []
-        for (slot, select), indices in self.steps_by_condition.items():
-            if select is None or not isinstance(select(state[slot]), Disabled):
-                found += indices
-        return sorted(found)
+        found = [index for slot, index in self.consumers if state[slot]]
+        for selector in self.selectors:
+            value = state[selector.slot]
+            if value is not selector.value:
+                selector.passes = selector.test(value)
+                selector.value = value
+            if selector.passes:
+                found.append(selector.step)
+        found += self.unconditional
+        found.sort()
+        return found
 
     def successors(self, state: State, index: int) -> Iterator[State]:
         step = self.model.steps[index]
@@ -306,12 +338,5 @@ class NetworkExecutor(Executor):
         return lambda: f"{label()}{': ' * bool(calls)}{'; '.join(map(str, calls))}"
 
 
-def condition_of(model: Model, step: Step) -> Condition:
-    if step.footprint.takes is not None:
-        return step.footprint.takes, messages_in
-    selector = model.hints.dynamic_footprints.get((step.action, step.arguments)) or step.cost
-    return (0, None) if selector is None else (selector[0], selector[1])
-
-
-def messages_in(channel: Any) -> object:
-    return channel or NO_MESSAGE
+def allows(select: Callable[[Any], object], value: Any) -> bool:
+    return not isinstance(select(value), Disabled)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from functools import partial
 from itertools import product
+from operator import is_
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -65,6 +66,8 @@ class DirectProperty:
             for function in self.functions
         ]
         self.known: dict[tuple[type, ...], list[dict[str, str]]] = {}  # by the nodes' classes
+        # By function and node names: the nodes of the latest call, and its result.
+        self.latest: dict[Hashable, tuple[list[Any], bool]] = {}
 
     def is_flagged(self, state: Sequence[Any]) -> bool:
         """Return whether some choice of nodes fails, meets the goal, or awaits the response."""
@@ -112,6 +115,18 @@ class DirectProperty:
     def call(self, function: Function, chosen: dict[str, str], state: Sequence[Any]) -> bool:
         layout = self.layout
         bindings = {name: chosen.get(name, name) for name in function.parameters}
+        if "net" in bindings:
+            return self.evaluate(function, bindings, state)
+        # Most steps leave most nodes in the very same state, which needs no second evaluation.
+        nodes = [state[layout.slot[node]].node for node in bindings.values()]
+        key = id(function), *bindings.values()
+        latest = self.latest.get(key)
+        if latest is None or not all(map(is_, nodes, latest[0])):
+            latest = self.latest[key] = nodes, self.evaluate(function, bindings, state)
+        return latest[1]
+
+    def evaluate(self, function: Function, bindings: dict[str, str], state: Sequence[Any]) -> bool:
+        layout = self.layout
         arguments = {
             name: LazyNet.from_state(layout, state)
             if name == "net"

@@ -171,7 +171,7 @@ class LiveRuns:
         """Record the failures that the graph does not confirm, unless the user's code is why."""
         self.builder.verify()  # a handler that changes a global is refused
         # A property may change its arguments. Such a failure goes away if they are rebuilt.
-        self.executor.trusts_properties = False
+        self.executor = self.builder.make_executor(DirectExecutor, self.rng, False)
         self.observer = self.make_observer()
         for name in self.walk(seed, weigh).failures if walk.failures else ():
             self.sampler.disagreements[name] = (

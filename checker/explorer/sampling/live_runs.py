@@ -20,7 +20,7 @@ from roamcheck.checker.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.live.direct import DirectExecutor, has_direct_steps
 from roamcheck.checker.live.executor import Unrepeatable
-from roamcheck.checker.live.observer import Observer, Unobservable
+from roamcheck.checker.live.observer import Observer, Unobservable, form_of
 from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
@@ -29,6 +29,7 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
+from .lazy_graph import MAX_CACHED_STATES
 from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
 
 if TYPE_CHECKING:
@@ -41,6 +42,9 @@ MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back 
 MAX_FOLLOWED_SHARE = 0.1  # of all runs
 GRACE_STEPS = 500
 GRACE_RUNS = 10
+# Where few node states are new, a lookup in the graph's tables is cheaper than a handler call.
+NOVELTY_WINDOW = 100  # runs
+MIN_NOVELTY = 0.5  # the share of their nodes' final states that were not seen before
 
 
 @dataclass
@@ -111,6 +115,9 @@ class LiveRuns:
         self.is_bounded = bool(self.model.constraints or self.executor.within)
         self.observer = self.make_observer()
         self.followed = 0  # runs
+        self.final_states: set[int] = set()  # hashes, of single nodes
+        self.novelty: list[bool] = []  # for the final states of the current window
+        self.repeats_nodes = False  # whether the latest window had few new ones
 
     def make_observer(self) -> Observer:
         sampler = self.sampler
@@ -151,6 +158,7 @@ class LiveRuns:
         sampler = self.sampler
         walk = self.walk(seed, weigh)
         if not (walk.failures or walk.is_doubtful or sampler.run_count + 1 in SPOT_CHECKS):
+            self.note_novelty(walk)
             self.lengths[seed] = len(walk.taken)
             self.count(len(walk.taken))
             return False
@@ -166,6 +174,23 @@ class LiveRuns:
         sampler.record(run)
         self.observer = self.make_observer()
         return True
+
+    def note_novelty(self, walk: Walk) -> None:
+        if not walk.taken or self.repeats_nodes:
+            return
+        count = len(self.executor.names)
+        for slot, node in enumerate(walk.taken[-1][1][:count]):
+            try:
+                key = hash((slot, form_of(node)))
+            except Unrepeatable:
+                raise NeedsGraph from None
+            self.novelty.append(key not in self.final_states)
+            self.final_states.add(key)
+        if len(self.novelty) >= NOVELTY_WINDOW * count:
+            self.repeats_nodes = sum(self.novelty) < MIN_NOVELTY * len(self.novelty)
+            self.novelty.clear()
+            if len(self.final_states) > MAX_CACHED_STATES:
+                self.final_states.clear()
 
     def report(self, walk: Walk, seed: int, weigh: Weigh | None, reason: str) -> None:
         """Record the failures that the graph does not confirm, unless the user's code is why."""

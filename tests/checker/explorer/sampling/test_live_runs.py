@@ -216,3 +216,9 @@ def test_a_failure_that_does_not_replay_is_a_disagreement(monkeypatch):
     assert not result.traces
     assert "fails on live objects, but does not replay" in result.disagreements[0]
     assert result.exit_code == 4
+
+
+def test_the_graph_takes_over_where_node_states_repeat(monkeypatch):
+    monkeypatch.setattr(live_runs, "NOVELTY_WINDOW", 5)
+    stats = search(network(always=[in_order]), strategy="random", examples=20).stats
+    assert 0 < stats.live_examples < stats.examples == 20

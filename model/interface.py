@@ -330,6 +330,14 @@ class Model:
         """Whether `idle` defines the quiescent states, as guards that wait for them require."""
         return self.idle is not undeclared_idle
 
+    @property
+    def is_scenario(self) -> bool:
+        """Whether this is a pub/sub scenario, and not a user's network.
+
+        The two differ in fairness, kinds of property and reduction. Only a scenario has `idle`.
+        """
+        return self.declares_quiescence
+
     def satisfies_constraints(self, state: State) -> bool:
         """Return whether the state satisfies the state constraint."""
         return not any(p.check(tuple(state[slot] for slot in p.reads)) for p in self.constraints)

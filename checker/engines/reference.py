@@ -94,7 +94,7 @@ class ReferenceSearch:
         # A scenario says which slots are idle. A network is quiescent if no node can change it.
         self.declares_quiescence = model.declares_quiescence
         has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
-        self.keeps_edges = self.declares_quiescence or has_liveness
+        self.keeps_edges = self.model.is_scenario or has_liveness
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
         self.admissions = Admissions(model)
@@ -119,7 +119,7 @@ class ReferenceSearch:
                 self.run(observe)
             except StopSearch:
                 # A cycle among the expanded states of a network is already a counterexample.
-                if not self.declares_quiescence and self.is_at_limit():
+                if not self.model.is_scenario and self.is_at_limit():
                     self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)
         except KeyboardInterrupt:
@@ -304,9 +304,9 @@ class ReferenceSearch:
 
     def check_cycles(self) -> None:
         """Check the liveness and recurrence properties on the complete graph."""
-        states = self.count_cycles() if self.declares_quiescence else range(len(self.states))
+        states = self.count_cycles() if self.model.is_scenario else range(len(self.states))
         self.check_liveness(states)
-        if self.declares_quiescence:
+        if self.model.is_scenario:
             self.counterexamples |= check_recurrence(self)
 
     def check_liveness(self, states: Collection[int]) -> None:
@@ -374,7 +374,7 @@ class ReferenceSearch:
             complete=complete,
             failed=failed,
             reduced=self.is_reduced,
-            supports=SCENARIO_KINDS if self.declares_quiescence else NETWORK_KINDS,
+            supports=SCENARIO_KINDS if self.model.is_scenario else NETWORK_KINDS,
             vacuous=self.liveness.vacuous,
             has_fair_execution=self.liveness.has_fair_execution,
         )

@@ -31,7 +31,7 @@ class Fairness:
         self.model = model
         steps = model.steps
         self.is_loss = [step.is_fair_loss for step in steps]
-        if model.declares_quiescence:  # one class per slot; the environment may stop at any time
+        if model.is_scenario:  # one class per slot; the environment may stop at any time
             # `serves` is the slot whose pending work a step processes. Only the protocol's own
             # steps are fair, and not those that serve one of the `unfair_slots`.
             slots = [s.serves if s.kind is StepKind.PROTOCOL else None for s in steps]
@@ -46,7 +46,7 @@ class Fairness:
         self.is_fair = [class_id != NO_CLASS for class_id in self.static]
         # The steps whose class depends on the state, with the slots that decide it.
         self.dynamic: dict[int, tuple[Slot, ...]] = {}
-        if not model.declares_quiescence:
+        if not model.is_scenario:
             for i, step in enumerate(steps):
                 if step.fairness_class and (self.is_fair[i] or self.is_loss[i]):
                     takes, reads = step.footprint.takes, step.footprint.reads

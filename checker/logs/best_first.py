@@ -412,7 +412,7 @@ class LogSearch(StepSelector):
             number
             for number, step in enumerate(self.model.steps)
             if step.kind is StepKind.ENVIRONMENT
-            and (not self.model.declares_quiescence or "move" in dict(step.arguments))
+            and (not self.model.is_scenario or "move" in dict(step.arguments))
         ]
         return [*node_steps, *required_moves]
 

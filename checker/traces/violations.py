@@ -162,7 +162,7 @@ class ReferenceSpace(StateSpace[State]):
 
     def may_omit(self, node: State, step: int) -> bool:
         """Accept traces of release 0.1, which lack self-loops. Inserting those changes no state."""
-        return not self.model.declares_quiescence and self.is_self_loop(node, step)
+        return not self.model.is_scenario and self.is_self_loop(node, step)
 
     def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
         return predicate.check(tuple(node[slot] for slot in predicate.reads))

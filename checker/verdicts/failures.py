@@ -21,7 +21,7 @@ class UserCodeError(ModelError):
 def is_handler_failure(model: Model, error: BaseException) -> bool:
     """Return whether `error`, raised by a step, is a protocol bug and not misuse of roamcheck."""
     # A network's handlers are wrapped, so that their exceptions arrive as HandlerError.
-    if model.declares_quiescence:  # such models call the protocol's functions directly
+    if model.is_scenario:  # a scenario calls the protocol's functions directly
         return not isinstance(error, RoamcheckError | MemoryError)
     return isinstance(error, HandlerError)
 

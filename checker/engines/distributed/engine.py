@@ -177,7 +177,7 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
     from .cycles import check_cycles
     from .liveness import check_on_driver, required_bytes
 
-    if search.model.declares_quiescence:
+    if search.model.is_scenario:
         return check_cycles(search) if is_exhausted else no_cycles()
     # A step raised, or the user asked to stop at the first violation: the outcome is decided.
     if search.failed is not None or search.is_at_first_violation():
@@ -249,7 +249,7 @@ def make_exploration(
         counts,
         complete,
         failed,
-        supports=BASIC_KINDS if model.declares_quiescence else NETWORK_KINDS,
+        supports=BASIC_KINDS if model.is_scenario else NETWORK_KINDS,
         vacuous=cycles.liveness.vacuous,
         has_fair_execution=cycles.liveness.has_fair_execution,
     )

@@ -86,9 +86,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None
         self.hands_over = False  # whether the search stopped so that another can take over
-        # Whether to look for a liveness violation at the first milestone. Only a network does; it
-        # is the kind of model that does not declare quiescence.
-        self.seeks_early_lasso = first and not self.declares_quiescence
+        # Whether to look for a liveness violation at the first milestone. Only a network does.
+        self.seeks_early_lasso = first and not self.model.is_scenario
         self.failed_state: int | None = None  # the state whose expansion raised
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []

@@ -87,8 +87,8 @@ def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Seq
     Scenarios group steps by action. Most runs of a network weight each step separately, which
     makes single links and timers slow or fast; `choose` decides that for each run.
     """
-    # Only scenarios declare quiescence. Three in four runs of a network weight each step.
-    if model.declares_quiescence or not choose((True, True, True, False)):
+    # Three in four runs of a network weight each step.
+    if model.is_scenario or not choose((True, True, True, False)):
         return [step.action for step in model.steps]
     return range(len(model.steps))
 

@@ -82,7 +82,7 @@ class Run:
     def take(self, step: int, target: StateNode) -> None:
         """Append a step, and evaluate the properties in the new state."""
         model = self.graph.model
-        if model.declares_quiescence and not self.graph.fairness.is_internal[step]:
+        if model.is_scenario and not self.graph.fairness.is_internal[step]:
             self._first_visit.clear()  # a scenario's cycle cannot contain a move
         self.steps.append(step)
         self.nodes.append(target)

@@ -48,7 +48,7 @@ def shrink(
             pass
     except _StopShrinking:
         # The passes ran out of budget. A network, unlike a scenario, then gets random edits.
-        if not graph.model.declares_quiescence:
+        if not graph.model.is_scenario:
             with suppress(_StopShrinking):
                 shrinker.edit_randomly()
     return shrinker.best.counterexample(property_index)

@@ -14,7 +14,14 @@ from typing import NamedTuple
 import numpy as np
 
 from roamcheck.checker.engines.compiled.expand import BatchExpander
-from roamcheck.checker.engines.compiled.kernels.arrays import I64, U64, Integers, Mask, StateVectors
+from roamcheck.checker.engines.compiled.kernels.arrays import (
+    I32,
+    I64,
+    U64,
+    Integers,
+    Mask,
+    StateVectors,
+)
 from roamcheck.checker.engines.compiled.reconstruct import rebuild
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.liveness.arrays import ArrayGraph
@@ -99,9 +106,7 @@ def classify_cycles(
     )
 
 
-def protocol_graph(
-    search: BatchExpander, states: Chunk, is_spent: Mask
-) -> tuple[Integers, EdgeArrays]:
+def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tuple[I32, EdgeArrays]:
     """Expand `states`, and return each edge's source and the graph, by index into `states`.
 
     Every enabled step has an edge, because fairness counts it. The edge leads outside the graph
@@ -141,7 +146,7 @@ def sort_keys(fingerprints: U64) -> U64:
 
 
 def fair_sccs(
-    search: BatchExpander, rows: StateVectors, label: I64, source: Integers, graph: EdgeArrays
+    search: BatchExpander, rows: StateVectors, label: I64, source: I32, graph: EdgeArrays
 ) -> tuple[I64, Mask]:
     """Return the least state of each SCC, and whether the SCC is fair.
 
@@ -160,7 +165,7 @@ def fair_sccs(
         label,
         source,
         graph.target,
-        graph.step,
+        graph.step.astype(np.uint16, copy=False),
         np.array(serves, np.int64),
         np.ascontiguousarray(rows),
         search.tables.busy.array,

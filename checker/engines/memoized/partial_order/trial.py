@@ -50,7 +50,7 @@ def is_reducible(model: Model) -> bool:
     if model.constraints or any(step.guards for step in model.steps):
         return False
     # The reduction does not preserve a network's liveness properties.
-    return model.declares_quiescence or not any(p.kind in LIVENESS_KINDS for p in model.properties)
+    return model.is_scenario or not any(p.kind in LIVENESS_KINDS for p in model.properties)
 
 
 class ReductionTrial:

@@ -98,7 +98,7 @@ def shorten(
         max_states=MAX_SHORTENING_STATES,
         max_depth=0,
         workers=reduced.workers,
-        wide=reduced.width > 1,
+        fingerprint_bits=64 * reduced.width,
         previous=reduced,
     )
     search.active[:-1] = 0  # check only the sought properties

@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask
+from roamcheck.checker.engines.compiled.arrays import Integers, Mask
 
 from .edge_arrays import EdgeArrays, run_bounds
 from .fairness import Fairness

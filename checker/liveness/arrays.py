@@ -15,8 +15,8 @@ from typing import Any
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.cycles import scc
-from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates, group_rows
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.model.interface import Model, Predicate, Value, step_input

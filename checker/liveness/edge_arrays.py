@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import I32, U16, Integers, Mask
 from roamcheck.checker.engines.compiled.cycles import scc
-from roamcheck.checker.engines.compiled.kernels.arrays import I32, U16, Integers, Mask
 
 
 class EdgeArrays:

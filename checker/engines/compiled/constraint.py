@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from .arrays import Integers, StateVectors
 from .expand import BatchExpander
-from .kernels.arrays import Integers, StateVectors
 from .reconstruct import materialise_candidates
 from .storage.store import Chunk
 from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES

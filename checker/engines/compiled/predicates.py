@@ -14,7 +14,7 @@ from roamcheck.checker.engines.memoized.predicate_memo import (
 )
 from roamcheck.model.interface import Predicate, Slot, Value
 
-from .kernels.arrays import U8, Integers, Mask, StateVectors
+from .arrays import U8, Integers, Mask, StateVectors
 
 MAX_CODE_BITS = 31  # so that one more multiplication cannot overflow
 CONVERSION_ROWS = 1 << 10  # converted to Python lists at a time

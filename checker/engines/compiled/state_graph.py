@@ -19,10 +19,10 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model, State, fire, state_after
 
+from .arrays import U64, Integers, Mask
 from .cycles import scc
 from .cycles.quiescence import QuiescenceChecker
 from .estimate import estimate_total_states
-from .kernels.arrays import U64, Integers, Mask
 from .reduction.stubborn import Reduction
 from .storage.store import Chunk, SpillableLog, SpilledChunk
 from .storage.visited import VisitedSet

@@ -15,17 +15,17 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pyarrow.parquet as pq
 
+from roamcheck.checker.engines.compiled.arrays import (
+    I64,
+    U64,
+    StateVectors,
+)
 from roamcheck.checker.engines.compiled.cycles import cycle_candidates, scc
 from roamcheck.checker.engines.compiled.cycles.cycle_candidates import SlotChanges
 from roamcheck.checker.engines.compiled.cycles.termination import (
     Cycles,
     classify_cycles,
     no_cycles,
-)
-from roamcheck.checker.engines.compiled.kernels.arrays import (
-    I64,
-    U64,
-    StateVectors,
 )
 from roamcheck.checker.engines.compiled.reconstruct import chunk_from_rows
 

@@ -7,8 +7,8 @@ from itertools import accumulate
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import U64
 from roamcheck.checker.engines.compiled.cycles.liveness import has_liveness
-from roamcheck.checker.engines.compiled.kernels.arrays import U64
 from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.engines.system_memory import available

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import I32, I64, U8
+from roamcheck.checker.engines.compiled.arrays import I32, I64, U8
 from roamcheck.checker.engines.compiled.tables.content_keys import keys
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.model.interface import Slot

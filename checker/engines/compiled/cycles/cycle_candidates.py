@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import I64, U8, U16, U32, Integers, Mask
+from roamcheck.checker.engines.compiled.arrays import I64, U8, U16, U32, Integers, Mask
 from roamcheck.checker.engines.compiled.state_graph import StateGraph
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
 from roamcheck.native.extension import (

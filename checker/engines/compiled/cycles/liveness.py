@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import StateVectors
 from roamcheck.checker.engines.compiled.expand import BatchExpander
-from roamcheck.checker.engines.compiled.kernels.arrays import StateVectors
 from roamcheck.checker.engines.compiled.reconstruct import look_up_targets, rebuild
 from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.liveness.arrays import ArrayGraph

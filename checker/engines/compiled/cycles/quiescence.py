@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import U8
+from roamcheck.checker.engines.compiled.arrays import U8
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates
 from roamcheck.checker.engines.compiled.storage.recording import RecordedGraph
 from roamcheck.checker.engines.compiled.storage.store import Chunk

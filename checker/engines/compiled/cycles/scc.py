@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import I32, I64, U8, U16, U32, Integers
+from roamcheck.checker.engines.compiled.arrays import I32, I64, U8, U16, U32, Integers
 from roamcheck.native.extension import (
     find_components,
     list_sources,

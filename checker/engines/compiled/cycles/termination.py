@@ -13,8 +13,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.expand import BatchExpander
-from roamcheck.checker.engines.compiled.kernels.arrays import (
+from roamcheck.checker.engines.compiled.arrays import (
     I32,
     I64,
     U64,
@@ -22,6 +21,7 @@ from roamcheck.checker.engines.compiled.kernels.arrays import (
     Mask,
     StateVectors,
 )
+from roamcheck.checker.engines.compiled.expand import BatchExpander
 from roamcheck.checker.engines.compiled.reconstruct import rebuild
 from roamcheck.checker.engines.compiled.storage.store import Chunk
 from roamcheck.checker.liveness.arrays import ArrayGraph

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import Integers
 from roamcheck.checker.engines.compiled.expand import BatchExpander
-from roamcheck.checker.engines.compiled.kernels.arrays import Integers
 from roamcheck.checker.engines.compiled.reconstruct import (
     ReconstructionError,
     chunk_from_rows,

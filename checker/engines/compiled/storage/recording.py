@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import I32, U16, Integers, StateVectors
 from roamcheck.checker.engines.compiled.candidates import Candidates
-from roamcheck.checker.engines.compiled.kernels.arrays import I32, U16, Integers, StateVectors
 from roamcheck.checker.engines.system_memory import available
 from roamcheck.checker.liveness.edge_arrays import EdgeArrays
 from roamcheck.model.interface import Model

@@ -8,7 +8,7 @@ from typing import BinaryIO
 import numpy as np
 from numpy.typing import NDArray
 
-from roamcheck.checker.engines.compiled.kernels.arrays import U32
+from roamcheck.checker.engines.compiled.arrays import U32
 from roamcheck.native.extension import ShardAddresses, rehash_shard
 
 from .store import anonymous_file, read, write

@@ -15,8 +15,8 @@ from typing import Any
 
 import numpy as np
 
+from roamcheck.checker.engines.compiled.arrays import I64, Mask
 from roamcheck.checker.engines.compiled.candidates import Candidates
-from roamcheck.checker.engines.compiled.kernels.arrays import I64, Mask
 from roamcheck.native import extension as kernels
 
 from .shard import Shard, shard_addresses

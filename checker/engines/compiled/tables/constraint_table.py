@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.kernels.arrays import Integers, Mask, StateVectors
+from roamcheck.checker.engines.compiled.arrays import Integers, Mask, StateVectors
 from roamcheck.checker.engines.compiled.predicates import BatchPredicates
 from roamcheck.model.interface import Predicate, Slot
 

@@ -23,7 +23,7 @@ from roamcheck.nodes.handlers import (
 )
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
-from roamcheck.nodes.sends import Note, ResetTimer
+from roamcheck.nodes.sends import Note, ResetTimer, Send
 from roamcheck.nodes.values.snapshot import unpack
 
 N = TypeVar("N")
@@ -210,7 +210,9 @@ def next_choice(call: HandlerCall, remaining: deque[Any], options: Sequence[Any]
 
 def unpack_send(send: Any) -> Any:
     """Return a send with its frozen message turned back into an ordinary object."""
-    # A send is a (receiver, message) pair, a `Note` for monitors, or a request without a message.
+    # A send is a (receiver, message) pair, a `Send`, a `Note`, or a request without a message.
     if isinstance(send, Note):
         return replace(send, word=unpack(send.word))
+    if isinstance(send, Send):
+        return replace(send, message=unpack(send.message))
     return (send[0], unpack(send[1])) if isinstance(send, tuple) else send

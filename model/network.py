@@ -256,7 +256,8 @@ class Network:
     * What may fail: `losses`, `crashes`, `duplicates`, `order`, `partitions`, `disconnects`,
       `early_timeouts`, and `may` with `at_most`.
     * What keeps the model small: `constraint`, `capacity`, `symmetric`.
-    * How links behave: `transport`, `latency`, `world`, `synchronous`, `return_lost`.
+    * How links behave: `transport`, `connections`, `latency`, `world`, `synchronous`,
+      `return_lost`.
     * Rarely needed: `environment`, `settles`, `describe`, `harmless`.
 
     A property's parameters name the nodes that it reads, as a pytest test names its fixtures; `net`
@@ -295,6 +296,7 @@ class Network:
     latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
     symmetric: Iterable[Collection[str]] = ()  # groups of interchangeable nodes
     every_step: Iterable[Property] = ()  # of (before, after), for each step that changes a node
+    connections: float = 1  # over TCP: the live connections that a node may have dialled to a peer
 
     if TYPE_CHECKING:  # FORMER_KEYWORDS. New fields go above, last: their order is public.
         _: KW_ONLY

@@ -17,7 +17,7 @@ from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
 from .outcomes import LATER, HandlerCall, take_bounded
 from .recording import traced
-from .sends import Close, Note, Open, ResetTimer
+from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .values.identity import attributes, canonical
 from .values.snapshot import Packet
 
@@ -64,9 +64,9 @@ class Node:
     def __reduce__(self) -> tuple[Any, ...]:
         return allocate, (type(self),), self.__getstate__()  # `copy` must not call __new__
 
-    def send(self, to: str, message: Any) -> None:
-        """Send a copy of `message`, as it is now."""
-        handler_effects("send").send(to, message)
+    def send(self, to: str, message: Any, *, connection: int | None = None) -> None:
+        """Send a copy of `message`, as it is now, on this TCP connection or else on the newest."""
+        handler_effects("send").send(to, message, connection)
 
     def broadcast(self, names: Iterable[str], message: Any) -> None:
         """Send `message` to each of these nodes except this one."""
@@ -120,9 +120,15 @@ class Node:
         """Request a link to `other`. A later step calls `opened` or `open_failed`."""
         handler_effects("open").sends.append(Open(other))
 
-    def close(self, other: str) -> None:
-        """Request that the link to `other` be closed. A later step calls `link_down`."""
-        handler_effects("close").sends.append(Close(other))
+    def close(self, other: str, *, connection: int | None = None) -> None:
+        """Request that the link to `other` be closed. A later step calls `link_down`.
+
+        Over TCP, this closes the given connection, or else the newest.
+        """
+        effects = handler_effects("close")
+        if error := connection_error(connection):
+            effects.refuse(error)
+        effects.sends.append(Close(other, connection))
 
 
 class Blueprint:
@@ -187,12 +193,17 @@ class Effects(ABC):
         """Call a function of the checker, which the guards need not watch."""
         return function(*arguments)
 
-    def send(self, to: str, message: Any) -> None:
+    def send(self, to: str, message: Any, connection: int | None = None) -> None:
         if to is None:
             self.refuse("cannot send to None: a message from Inject has no sender")
         if not isinstance(to, str):
             self.refuse(f"send(to, message) needs a node's name first, got {to!r}")
-        self.sends.append((to, self.pack(message)))
+        if connection is None:
+            self.sends.append((to, self.pack(message)))
+        elif error := connection_error(connection):
+            self.refuse(error)
+        else:
+            self.sends.append(Send(to, self.pack(message), connection))
 
     def refuse(self, reason: str) -> NoReturn:
         """Raise ModelError, and keep the reason in case the handler catches the exception."""

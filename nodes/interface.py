@@ -35,7 +35,8 @@ nondeterministic handler yields its alternatives.
 
 `sends` lists (to, message) pairs, where `to` may be the node itself, and `Note`, `Open`, `Close`
 and `ResetTimer` requests. A message to a former neighbour is passed to `returned`, or lost without
-that handler. `receive`, `link_up`, `link_down` and `opened` may also take `connection`.
+that handler. `receive`, `link_up`, `link_down` and `opened` may also take `connection`, a
+number by which `Send` and `Close` can name one TCP connection.
 """
 
 from __future__ import annotations
@@ -71,11 +72,12 @@ from .outcomes import (
 )
 from .outcomes import Later as Later
 from .recording import record_link_down, traced
-from .sends import FIFO, SendOrder
+from .sends import FIFO, SendOrder, as_pair
 from .sends import Close as Close
 from .sends import Note as Note
 from .sends import Open as Open
 from .sends import ResetTimer as ResetTimer
+from .sends import Send as Send
 from .values.identity import (
     SET,
     canonical,
@@ -89,7 +91,7 @@ from .values.set_order import call_order_free, node_view, single_result
 from .values.snapshot import Digested, is_snapshot, node_class, unpack
 
 N = TypeVar("N")
-Sends: TypeAlias = Iterable[tuple[str, Any] | Note | Open | Close | ResetTimer]
+Sends: TypeAlias = Iterable[tuple[str, Any] | Send | Note | Open | Close | ResetTimer]
 Runner: TypeAlias = Callable[[HandlerCall, Any, SendOrder], Iterable[Outcome]]
 Answer: TypeAlias = N | tuple[N, Sends] | None
 
@@ -174,7 +176,8 @@ class NodeState:
                     require_hashable(value, where)
             after = self if node is before else NodeState(node, links, self.up)
             for send in sends:
-                if isinstance(send, tuple) and send[0] not in links:
+                pair = send if type(send) is tuple else as_pair(send)
+                if isinstance(pair, tuple) and pair[0] not in links:
                     outcomes += after.with_returns(where, sends, known, order, run)
                     break
             else:
@@ -201,21 +204,22 @@ class NodeState:
         me = where.name
         branches: list[tuple[NodeState, tuple[Any, ...]]] = [(self, ())]
         for send in sends:
-            if isinstance(send, REQUESTS) or send[0] in self.links:
+            pair = as_pair(send)
+            if isinstance(send, REQUESTS) or pair[0] in self.links:
                 branches = [(state, (*sent, send)) for state, sent in branches]
-            elif known is not None and send[0] not in known:
+            elif known is not None and pair[0] not in known:
                 others = ", ".join(sorted({*known} - {me}))
                 hint = f"possible neighbours: {others}" if others else "add a link"
                 raise ModelError(
-                    f"{where} sends {send!r}, but {me} is never linked to {send[0]}; {hint}"
+                    f"{where} sends {send!r}, but {me} is never linked to {pair[0]}; {hint}"
                 )
             else:
-                record_link_down(me, send[0])
+                record_link_down(me, pair[0])
                 branches = [
                     (after, (*sent, *resent))
                     for state, sent in branches
                     for after, resent in state.react(
-                        me, "returned", *send, known=known, order=order, run=run
+                        me, "returned", *pair, known=known, order=order, run=run
                     )
                 ]
         return branches

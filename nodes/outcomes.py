@@ -13,7 +13,7 @@ from typing import Any, Final, TypeAlias
 from .class_caches import class_cache
 from .errors import ModelError
 from .recording import traced
-from .sends import Close, Note, Open, Raised, ResetTimer
+from .sends import Close, Note, Open, Raised, ResetTimer, Send, as_pair, connection_error
 from .values.identity import identity
 from .values.set_order import order_error
 
@@ -145,17 +145,20 @@ def validate_sends(sends: Any, where: HandlerCall | str) -> tuple[Any, ...]:
     # an arbitrary choice, so they are refused.
     if type(sends) is set or type(sends) is frozenset:
         items = tuple(sorted(items, key=identity))
-        receivers = [send[0] for send in items if isinstance(send, tuple) and send]
+        receivers = [send[0] for send in map(as_pair, items) if isinstance(send, tuple) and send]
         if len({*receivers}) < len(receivers):
             raise order_error(where, "because it returns its sends to one node as a set")
     for send in items:
+        if isinstance(send, Send | Close) and (error := connection_error(send.connection)):
+            raise ModelError(f"{where}: {error}")
+    for send in map(as_pair, items):
         is_pair = isinstance(send, tuple) and len(send) == 2
         if (is_pair and isinstance(send[0], str)) or isinstance(send, REQUESTS):
             continue
         if is_pair and send[0] is None:
             raise ModelError(f"{where} cannot send to None: a message from Inject has no sender")
         raise ModelError(f"{where} sends the item {send!r}; expected a list of (to, message) pairs")
-    return items
+    return tuple(as_pair(s) if isinstance(s, Send) and s.connection is None else s for s in items)
 
 
 def require_hashable(value: Any, where: HandlerCall | str) -> None:

@@ -6,7 +6,16 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from .values.identity import identity
+from .values.identity import encode_tuple, encoders, identity
+
+
+@dataclass(frozen=True, slots=True)
+class Send:
+    """A message for one TCP connection. Without `connection`, it is the pair (to, message)."""
+
+    to: str
+    message: Any
+    connection: int | None = None  # the sender's own number for it
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +41,19 @@ class Close:
     """A request, listed among the sends, to close a link. With an `Open`, it is a hand-over."""
 
     other: str
+    connection: int | None = None  # the node's own number for it; None: the newest
+
+    def arguments(self) -> tuple[Any, ...]:
+        """Return the fields, without an unset `connection`."""
+        return (self.other,) if self.connection is None else (self.other, self.connection)
+
+    def __repr__(self) -> str:
+        keyword = "" if self.connection is None else f", connection={self.connection!r}"
+        return f"Close(other={self.other!r}{keyword})"
+
+
+# A node may store a request, and stored digests are those of a `Close` with one field.
+encoders[Close] = lambda close: identity(Close) + encode_tuple(close.arguments())
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +68,18 @@ class Raised:
     """Internal: the only send of an outcome in which the handler raised, when it has others."""
 
     error: Exception
+
+
+def as_pair(send: Any) -> Any:
+    """Return a `Send` as (receiver, message), and any other send as it is."""
+    return (send.to, send.message) if isinstance(send, Send) else send
+
+
+def connection_error(connection: object) -> str | None:
+    """Return why a value cannot be the `connection` of a send or a close, if it cannot."""
+    if connection is None or (type(connection) is int and connection >= 0):
+        return None
+    return f"connection must be a number that a handler got as `connection`, not {connection!r}"
 
 
 class SendOrder(NamedTuple):
@@ -68,9 +102,11 @@ class SendOrder(NamedTuple):
                 return "timer", str(send.name)
             if isinstance(send, Open | Close):
                 return "link", "" if across_receivers else str(send.other)
-            if send[0] in self.observed:
-                return "observed", "" if across_receivers else send[0]
-            return "channel", send[0] if self.is_fifo else identity(send)
+            # A pair and a `Send` may use the same connection, so they keep their order.
+            to = as_pair(send)[0]
+            if to in self.observed:
+                return "observed", "" if across_receivers else to
+            return "channel", to if self.is_fifo else identity(send)
 
         return tuple(sorted(sends, key=queue))
 

@@ -64,6 +64,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.interface import Note as Note
     from roamcheck.nodes.interface import Open as Open
     from roamcheck.nodes.interface import ResetTimer as ResetTimer
+    from roamcheck.nodes.interface import Send as Send
     from roamcheck.nodes.interface import Sends as Sends
     from roamcheck.simulator.timing import Timing as Timing
 
@@ -79,6 +80,7 @@ _EXPORTS = {
         "Note",
         "Open",
         "ResetTimer",
+        "Send",
         "Sends",
     ),
     "roamcheck.model.network": (

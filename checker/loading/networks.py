@@ -42,7 +42,15 @@ LOG_MANIFEST = "network.json"
 UNNAMED = "network"
 ASSUMPTIONS = ("order", "losses", "duplicates", "early")
 # These are listed only where they differ from their defaults, so that stored digests stay valid.
-FAULT_OPTIONS = ("transport", "crashes", "partitions", "disconnects", "capacity", "latency")
+FAULT_OPTIONS = (
+    "transport",
+    "crashes",
+    "partitions",
+    "disconnects",
+    "capacity",
+    "latency",
+    "connections",
+)
 
 
 @dataclass(frozen=True, repr=False)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.sends import Note
+from roamcheck.nodes.sends import Note, as_pair
 from roamcheck.nodes.values.forms import Form
 from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import identity
@@ -95,4 +95,4 @@ def choices_between(
 
 def messages(result: Transition) -> Counter[str]:
     sends = ((send.to, send.word) if isinstance(send, Note) else send for send in result.sends)
-    return Counter(identity(send) for send in sends if type(send) is tuple)
+    return Counter(identity(send) for send in map(as_pair, sends) if type(send) is tuple)

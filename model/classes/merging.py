@@ -16,7 +16,7 @@ from roamcheck.nodes.class_node import Node, has_handler
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
-from roamcheck.nodes.sends import Raised
+from roamcheck.nodes.sends import Raised, as_pair
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
@@ -243,7 +243,8 @@ class Merger:
         if call.event == "timeout" or observes_sends(state.definition, state.kind):
             return True
         # A message is a plain tuple (receiver, message), and `call.name` is the node itself.
-        return any(type(send) is tuple and send[0] == call.name for send in result.sends)
+        sends = map(as_pair, result.sends)
+        return any(type(send) is tuple and send[0] == call.name for send in sends)
 
     def compare(self, state: LocalState, call: HandlerCall, expected: tuple[Any, ...]) -> None:
         """Request a rebuild without merging if a variant reacts unlike the snapshot's first.

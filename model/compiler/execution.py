@@ -19,7 +19,7 @@ from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError, RebuildModel
 from roamcheck.nodes.interface import Close, Note, Open
 from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
-from roamcheck.nodes.sends import Raised, ResetTimer
+from roamcheck.nodes.sends import Raised, ResetTimer, Send
 
 from .channels import payload
 from .dialling import make_request
@@ -173,6 +173,9 @@ class StepExecution:
         for send in sends:
             if type(send) is tuple:
                 self.transmit(node, *send)
+            elif isinstance(send, Send):
+                self.require_numbered_connections(node, send)
+                self.transmit(node, send.to, send.message)
             elif isinstance(send, Note):
                 require_node(send.to, self.layout.nodes, f"{node} sends {send}")
                 if not self.layout.has_handler(send.to, "noted"):
@@ -186,12 +189,21 @@ class StepExecution:
             elif not isinstance(send, DIALS):
                 self.transmit(node, *send)
 
+    def require_numbered_connections(self, node: str, send: Send | Close) -> None:
+        """Raise ModelError unless the transport lets a send or a close name its connection."""
+        use = f"sends to {send.to} on" if isinstance(send, Send) else f"closes {send.other}'s"
+        raise ModelError(
+            f'{node} {use} connection {send.connection}, which needs Network(transport="tcp")'
+        )
+
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
         """Queue the `Open` and `Close` requests of one handler call, if there are any."""
         if not dials:
             return
         for dial in dials:
             require_node(dial.other, self.layout.nodes, f"{node} sends {dial}")
+            if isinstance(dial, Close) and dial.connection is not None:
+                self.require_numbered_connections(node, dial)
         if Close(node) in dials:
             raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
         if not self.layout.policy.has_dialling:

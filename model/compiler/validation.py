@@ -270,6 +270,8 @@ def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
         yield f"partitions must be a non-negative integer or ALL, got {net.partitions!r}"
     if not is_budget(net.capacity) or not net.capacity:
         yield f"capacity must be a positive integer or ALL, got {net.capacity!r}"
+    if not is_budget(net.connections) or not net.connections:
+        yield f"connections must be a positive integer or ALL, got {net.connections!r}"
     if net.latency is not None:
         parse_duration(net.latency, "latency", is_maximum=True)
     for move in net.all_moves():
@@ -330,6 +332,8 @@ def combination_errors(net: Network) -> Iterator[str]:
         ):
             if is_used:
                 yield f'transport="tcp" cannot be combined with {name}: {reason}'
+    elif net.connections != 1:
+        yield 'connections needs transport="tcp": on the default transport, two nodes have one link'
     if net.synchronous and (net.partitions or any(isinstance(move, Partition) for move in moves)):
         yield "synchronous cannot be combined with partitions: a synchronous link cannot be blocked"
     if net.latency is not None and net.early_timeouts:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -17,8 +18,10 @@ from roamcheck.model.compiler.properties import (
     partially_applied_properties,
     unseen_inputs,
 )
+from roamcheck.model.compiler.validation import combination_errors
 from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, StepKind
+from roamcheck.model.network import Network
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -62,7 +65,7 @@ def network_warnings(
         if model is not None:
             yield from idle_histories(model, compiler, holding)
         if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
-            yield Caveat('overlapping reconnects were not explored; use transport="tcp"')
+            yield Caveat(reconnect_warning(compiler.net))
         # One example is enough.
         for node, peer in islice(compiler.deferred_timers.items(), 1):
             yield Caveat(
@@ -70,6 +73,14 @@ def network_warnings(
                 " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
                 " explicit Network(early_timeouts=0) silences this warning"
             )
+
+
+def reconnect_warning(net: Network) -> str:
+    """Advise tcp only if the network's other options allow it."""
+    gap = "overlapping reconnects were not explored"
+    if any(combination_errors(replace(net, transport="tcp"))):
+        return f"{gap}: a link came up again only after both ends had detected that it was down"
+    return f'{gap}; use transport="tcp"'
 
 
 def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Caveat]:

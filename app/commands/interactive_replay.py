@@ -127,10 +127,10 @@ class Session:
         if name and name not in names:
             return f"unknown node or channel {name!r}; choose from {', '.join(names)}"
         lines = []
-        for slot, value in zip(names, self.state, strict=True):
+        for index, (slot, value) in enumerate(zip(names, self.state, strict=True)):
             # Without a name, show every slot except the empty channels.
             if slot == name or (not name and value != ()):
-                content = self.trace.system.presenter.labelled_slot_lines(slot, value)
+                content = self.trace.slot_lines(self.position, index)
                 lines += [slot, *(INDENT + line for line in content)]
         return "\n".join(lines)
 

@@ -319,7 +319,7 @@ class Chart:
             yield f'<rect class="cycle" {frame} rx="6"/>'
 
     def draw_connection(self, bar: ConnectionBar) -> str:
-        """Return a connection's bar, with the node's number for it where there is room.
+        """Return a connection's bar, with its name where there is room.
 
         The bar runs beside a node's lifeline for as long as the node holds a TCP connection. Its
         label goes near the row in which it opens, on the side away from the lifeline.

@@ -44,7 +44,7 @@ def connection_bars(
     beside a node's lifeline, over the rows in which the node holds the connection.
     """
     bars: list[ConnectionBar] = []
-    # The bars that are still open, by (node, peer, the node's number for the connection).
+    # The bars that are still open, by (node, peer, the connection's name).
     held: dict[tuple[str, str, int], ConnectionBar] = {}
 
     def new_bar(end: ConnectionEnd, row: int) -> ConnectionBar:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.traces import fates
+from roamcheck.checker.traces.connection_names import opened_connections
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
@@ -15,6 +16,7 @@ from roamcheck.checker.traces.wording.display import display_violation
 from roamcheck.checker.traces.wording.fault_text import (
     connection_changes,
     is_one_way,
+    step_end,
     timer_changes,
     timer_deadlines,
 )
@@ -27,7 +29,7 @@ from roamcheck.nodes.interface import NodeState, method_of
 
 from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
-from .view import Arrow, Row, Table, Topology, truncate
+from .view import Arrow, Row, Table, Topology, TraceView, truncate
 
 
 class NetworkPagePresenter(PagePresenter):
@@ -85,11 +87,27 @@ class NetworkPagePresenter(PagePresenter):
         return row if step.error is not None else with_link(row, step)
 
     def arrows(self, messages: list[fates.TrackedMessage]) -> tuple[Arrow, ...]:
-        """Return an arrow per message. Labels name the connection if a node has had several."""
+        """Return an arrow per message. Labels name the connection if two nodes have had several."""
         labels = message_labels([message.payload for message in messages])
         arrows = tuple(map(build_arrow, messages, labels))
-        has_reconnected = any(message.connection for message in messages)  # numbered from 0
-        return tuple(map(with_connection, arrows)) if has_reconnected else arrows
+        initial = self.trace.connection_names(0).by_end
+        # Without a reconnect or a second dial, the two ends of an arrow identify its connection.
+        opened = [
+            frozenset(ends[0][:2])
+            for step in self.trace.steps
+            for ends in opened_connections(step.events)
+        ]
+        pairs = [*{frozenset(end[:2]) for end in initial}, *opened]
+        return tuple(map(with_connection, arrows)) if len({*pairs}) < len(pairs) else arrows
+
+    def annotate(self, view: TraceView) -> TraceView:
+        """Replace each node's own numbers for its connections by the trace's names."""
+        topologies = []
+        for topology, position in zip(view.topologies, view.step_numbers, strict=True):
+            names = self.trace.connection_names(position)
+            ends = (end._replace(number=names.name(*end[:3])) for end in topology.connections)
+            topologies.append(replace(topology, connections=tuple(ends)))
+        return replace(view, topologies=tuple(topologies))
 
     def topology(self, state: State) -> Topology:
         """Return the links, partitions, connections and crashed nodes, omitting monitors.
@@ -163,6 +181,7 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
         values.insert(0, shown.conjunct[:1].upper() + shown.conjunct[1:])
     headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."
     detail = "; ".join(values) + "." if values else ""
+    detail += "".join(f" Note: {note}." for note in trace.notes)
     table = [*rest.splitlines(), *trace.call_lines()]
     return headline, "\n".join([*table, detail]) if table else detail
 
@@ -241,8 +260,8 @@ def badge_text(step: TraceStep) -> str:
             return f"{a} {'↛' if is_one_way(step) else '|'} {b}"
         case "heal", _:
             return "heal"
-        case "notice", {"connection": number}:
-            return f"#{number} down"
+        case "notice", _ if end := step_end(step):
+            return f"#{step.names_before.name(*end)} down"
         case "notice", {"of": peer}:
             return f"link to {peer} down"
         case "walk", {"leaves": _, "joins": peer}:
@@ -251,8 +270,8 @@ def badge_text(step: TraceStep) -> str:
 
 
 def with_connection(arrow: Arrow) -> Arrow:
-    """Return the arrow with its connection's number in its labels."""
-    if (number := arrow.message.connection) is None:
+    """Return the arrow with its connection's name in its labels."""
+    if (number := arrow.message.connection_name) is None:
         return arrow
     labels = tuple(f"{label} #{number}" for label in arrow.labels)
     return replace(arrow, labels=labels, full=f"{arrow.full} on connection {number}")

@@ -18,7 +18,7 @@ from .view import Arrow, Topology, TraceView
 
 ASSETS = files(__package__)
 CONNECTION_LEGEND = (
-    "A bar beside a lifeline is a connection, with that node's number for it; it is dashed from"
+    "A bar beside a lifeline is a connection, with its number in this trace; it is dashed from"
     " when the connection ends until the node notices. "
 )
 LEGEND = (

@@ -58,7 +58,7 @@ class Topology:
     crashed: tuple[str, ...] = ()
     half_open: tuple[tuple[str, str], ...] = ()  # see `half_open_ends`
     blocked: tuple[tuple[str, str], ...] = ()  # the directions that a partition blocks
-    connections: tuple[ConnectionEnd, ...] = ()  # over tcp
+    connections: tuple[ConnectionEnd, ...] = ()  # over tcp, numbered by the trace's names
 
 
 @dataclass(frozen=True, slots=True)

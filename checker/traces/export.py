@@ -18,10 +18,11 @@ from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
 from . import fates
+from .connection_names import End
 from .fates import CUT_OFF, DELIVERED, DROPPED, FATE_TEXTS, HELD, RETURNED
 from .published import message_kind
 from .trace import Presenter, Trace, TraceStep
-from .wording.fault_text import connection_suffix
+from .wording.fault_text import connection_suffix, step_end
 from .wording.paths import prefixes
 
 ACTOR_ARGUMENTS = (
@@ -56,24 +57,23 @@ def format_step(trace: Trace, number: int) -> str:
     if number == 0:
         lines = ["   0  initial state"]
         # Empty tuples, such as channels without messages, are left out.
-        values = [item for item in zip(names, trace.vectors[0], strict=True) if item[1] != ()]
+        shown = [(names[slot], 0, slot) for slot, v in enumerate(trace.vectors[0]) if v != ()]
     else:
         step = trace.steps[number - 1]
-        values = []
+        shown = []
         lines = [*presenter.step_lines(step)]
         # A step that raised has changed nothing, so show the slots that it read.
         if step.error is not None:
             lines += trace.conclusion()
-            values = [
-                (f"{names[slot]} before", step.before[slot]) for slot in step.step.footprint.reads
-            ]
-        for name, before, after in zip(names, step.before, step.after, strict=True):
-            if before != after:
-                values += [(f"{name} before", before), (f"{name} after", after)]
-    for label, value in values:
+            reads = step.step.footprint.reads
+            shown = [(f"{names[slot]} before", number - 1, slot) for slot in reads]
+        for slot, name in enumerate(names):
+            if step.before[slot] != step.after[slot]:
+                shown += [(f"{name} before", number - 1, slot), (f"{name} after", number, slot)]
+    for label, position, slot in shown:
         lines += [
             INDENT + label,
-            *(f"{INDENT}  {line}" for line in presenter.labelled_slot_lines(label, value)),
+            *(f"{INDENT}  {line}" for line in trace.slot_lines(position, slot)),
         ]
     return "\n".join(map(escape_controls, lines))
 
@@ -90,10 +90,15 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
                 {"slot": change.slot, "what": change.description} for change in step.changes
             ],
             "sends": fates.send_records(messages, step.number),
+            **({} if (end := step_end(step)) is None else name_record(step, end)),
             **({} if step.time is None else {"time": step.time}),
         }
         for step in trace.steps
     ]
+
+
+def name_record(step: TraceStep, end: End) -> dict[str, int]:
+    return {"connection_name": step.names_before.name(*end)}
 
 
 def step_record(
@@ -164,6 +169,7 @@ def mermaid(trace: Trace) -> str:
             presenter.recurrence(trace),
         )
         lines.append(f"Note over {everyone}: {escape_mermaid(', '.join(filter(None, parts)))}")
+    lines += [f"Note over {everyone}: {escape_mermaid(note)}" for note in trace.notes]
     return "\n    ".join(["sequenceDiagram", *lines])
 
 

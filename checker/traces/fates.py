@@ -19,6 +19,7 @@ from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.values.identity import identity, index_of, is_same
 
+from .connection_names import UNNAMED, ConnectionNames
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, QueueKey
 from .published import message_data, message_kind
@@ -57,6 +58,7 @@ class TrackedMessage:
     returned_at: int | None = None  # the step in which the sender got it back
     description: str | None = None  # from `Network(describe=...)`
     connection: int | None = None  # the receiver's number for it, over tcp
+    connection_name: int | None = None  # the trace's name for that connection
 
     def matches(self, queue: QueueKey, payload: Any) -> bool:
         """Return whether this is `payload` in the queue (sender, receiver, connection number)."""
@@ -92,6 +94,9 @@ class ExecutedStep(Protocol):
     def error(self) -> Exception | None: ...
 
     @property
+    def names_after(self) -> ConnectionNames: ...
+
+    @property
     def before(self) -> State:
         """The state before the step."""
 
@@ -117,11 +122,25 @@ def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str
             "ended": message.ended_at,
             "back": message.returned_at,
             **({"description": message.description} if message.description else {}),
-            **({} if message.connection is None else {"connection": message.connection}),
+            **connection_record(message),
         }
         for message in messages
         if message.sent_at == step
     ]
+
+
+def connection_record(message: TrackedMessage) -> dict[str, int | None]:
+    if message.connection is None:
+        return {}
+    return {"connection": message.connection, "connection_name": message.connection_name}
+
+
+def sent_message(
+    queue: QueueKey, payload: Any, step: int, names: ConnectionNames
+) -> TrackedMessage:
+    u, v, number = queue
+    name = None if number is None else names.name(v, u, number)
+    return TrackedMessage(u, v, payload, sent_at=step, connection=number, connection_name=name)
 
 
 def track_messages(
@@ -136,9 +155,10 @@ def track_messages(
     happens in the same step, unless the channel has a slot for pending returns.
     """
     slots = LinkSlots.of(model)
+    names = ConnectionNames.initially(model, initial) if slots.live else UNNAMED
     messages = [
-        TrackedMessage(u, v, payload, sent_at=0, connection=number)
-        for (u, v, number), payloads in slots.queues(initial).items()
+        sent_message(key, payload, 0, names)
+        for key, payloads in slots.queues(initial).items()
         for payload in payloads
     ]
     in_flight = [*messages]
@@ -167,7 +187,7 @@ def track_messages(
                     message.fate = CUT_OFF
                 message.ended_at = now
             for payload in added:
-                sent.append(TrackedMessage(u, v, payload, sent_at=now, connection=number))
+                sent.append(sent_message(key, payload, now, executed.names_after))
                 if consumed and u != v and consumed.matches(key, payload):  # a duplicate
                     sent[-1].sent_at = consumed.sent_at
         # Sends on a dead link or connection never enter a queue. `live` is empty without tcp.

@@ -53,6 +53,13 @@ class LinkSlots:
         nodes = (n for n, v in values if isinstance(v, NodeState) or is_published_node(v))
         return _cached_slots(labels, tuple(nodes))
 
+    def holder(self, slot: int) -> Channel | None:
+        """Return the node whose numbers for connections are in this slot, and its peer."""
+        if slot in self.ended:
+            peer, node = self.ended[slot]
+            return node, peer
+        return self.live.get(slot)
+
     def blocked(self, state: State) -> list[Channel]:
         """Return the directions that a partition blocks."""
         return [channel for slot, channel in self.blocking.items() if state[slot]]

@@ -17,6 +17,7 @@ from roamcheck.nodes.values.identity import identity
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
+from .connection_names import UNNAMED
 from .elapsed import is_tick, tick_seconds
 from .recording import RecordedStep, Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep, with_times
@@ -364,8 +365,8 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
         ]
 
     def effect(step: TraceStep) -> tuple[object, ...]:
-        # The candidate steps have no elapsed time, so it is left out of the comparison.
-        headline = str(replace(step, time=None))
+        # The candidate steps have no elapsed time and no names, so the comparison omits both.
+        headline = str(replace(step, time=None, names_before=UNNAMED))
         return headline, step.error and summarize(step.error), content(step.after)
 
     start = content(trace.vectors[0])

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from textwrap import wrap
 from typing import Any, Protocol
 
 from roamcheck.checker.html import html_table
@@ -28,6 +29,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
+from .connection_names import UNNAMED, ConnectionNames
 from .elapsed import is_tick, tick_seconds
 from .fates import TrackedMessage
 from .links import LinkSlots
@@ -48,6 +50,17 @@ CYCLE_FAILURES = {
 
 def for_nodes(names: Sequence[str]) -> str:
     return f" for {' and '.join(names)}" if names else ""
+
+
+def note_lines(note: str) -> list[str]:
+    return wrap(
+        f"note: {note}",
+        width=80,
+        initial_indent="   ",
+        subsequent_indent=INDENT,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
 
 
 def live_node(node: Any) -> Any:
@@ -78,6 +91,12 @@ class TraceStep:
     events: Sequence[Event] = field(default=(), compare=False)  # the handler calls of a network
     time: float | None = None  # seconds elapsed after the step, in timed mode
     count: int = 1  # in `Trace.merged_steps`: how many ticks, up to `number`, this stands for
+    names_before: ConnectionNames = field(default=UNNAMED, compare=False)  # set by `Trace`
+
+    @property
+    def names_after(self) -> ConnectionNames:
+        """The trace's names for the tcp connections, with those that this step opens."""
+        return self.names_before.after(self.events)
 
     @property
     def message(self) -> Any:
@@ -145,6 +164,37 @@ class Trace:
     engine: str = ""  # what found it
     seed: int | None = None
     warnings: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        """Give each step the names of the tcp connections, which depend on the steps before it."""
+        if not LinkSlots.of(self.model).live:
+            return
+        names = self.connection_names(0)
+        steps = []
+        for step in self.steps:
+            steps.append(replace(step, names_before=names))
+            names = names.after(step.events)
+        object.__setattr__(self, "steps", tuple(steps))
+
+    def connection_names(self, position: int) -> ConnectionNames:
+        """Return the names of the tcp connections after `position` steps."""
+        if position:
+            return self.steps[position - 1].names_after
+        return ConnectionNames.initially(self.model, self.model.initial_states[self.initial_index])
+
+    def slot_lines(self, position: int, slot: int) -> Iterable[str]:
+        """Format one slot of the state after `position` steps in full."""
+        label = self.model.layout.slots[slot].name
+        value = self.vectors[position][slot]
+        names = self.connection_names(position)
+        holder = LinkSlots.of(self.model).holder(slot)
+
+        def connection_text(number: int) -> str:
+            assert holder is not None
+            # The labels of steps, which the user may type next, have the node's own number.
+            return names.text(*holder, number, always=True)
+
+        return self.system.presenter.labelled_slot_lines(label, value, connection_text)
 
     @builtins.property
     def length(self) -> int:
@@ -275,6 +325,13 @@ class Trace:
         slots = [s for name, s in history_slots(self.model).items() if name in named]
         return [line for slot in slots for line in call_table(slot, states, self.steps)]
 
+    @builtins.property
+    def notes(self) -> Sequence[str]:
+        """What in a counterexample may be a mistake of the model, rather than of the protocol."""
+        if self.violation is None or self.is_witness:
+            return ()
+        return self.system.presenter.notes(self)
+
     def conclusion(self) -> list[str]:
         """Return the lines that state the violation, with its values or traceback."""
         if (violation := self.displayed_violation) is None:
@@ -292,6 +349,7 @@ class Trace:
             *(INDENT + line for line in self.call_lines()),
             *(user_frames(error) if error is not None else ()),
             *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
+            *(line for note in self.notes for line in note_lines(note)),
         ]
 
     def dumps(self) -> str:
@@ -387,9 +445,18 @@ class Presenter(ABC):
         """Return what the step's calls of `choose` returned."""
         return ()
 
-    def labelled_slot_lines(self, label: str, value: Value) -> Iterable[str]:
-        """As `slot_lines`, also for a value that only its slot's label explains."""
+    def labelled_slot_lines(
+        self, label: str, value: Value, connection_text: Callable[[int], str] = str
+    ) -> Iterable[str]:
+        """As `slot_lines`, also for a value that only its slot's label explains.
+
+        `connection_text` names a tcp connection by the number that it has in this slot.
+        """
         return self.slot_lines(value)
+
+    def notes(self, trace: Trace) -> Sequence[str]:
+        """Return the remarks below a counterexample."""
+        return ()
 
     def events(self, step: Step, before: State) -> Sequence[Event]:
         """Return the handler calls of an enabled step, if the wording depends on them."""

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from roamcheck.checker.traces.connection_names import ConnectionNames, End
 from roamcheck.checker.traces.elapsed import format_seconds, tick_seconds
 from roamcheck.checker.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends, queue_changes
-from roamcheck.checker.traces.links import LinkSlots
+from roamcheck.checker.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.dialling import Request
@@ -54,7 +55,9 @@ def fault_headline(step: TraceStep) -> str | None:
         case "connection timeout", {"a": a, "b": b}:
             return f"the connection between {a} and {b} times out"
         case "notice", {"node": node, "of": peer, "connection": number}:
-            return f"{node} detects that its connection {number} to {peer} has ended"
+            name = step.names_before.name(node, peer, int(number))
+            aside = step.names_before.aside(node, peer, int(number))
+            return f"{node} detects that its connection {name} to {peer} has ended{aside}"
         case "relink", {"node": node}:
             # The node's requests to open or close links take effect. Each handler call in `events`
             # is (node, handler, arguments), and its first argument is the peer.
@@ -71,28 +74,44 @@ def is_one_way(step: TraceStep) -> bool:
     return step.arguments["one_way"] == "True"
 
 
+def step_end(step: TraceStep) -> End | None:
+    """Return the end of a tcp connection at which a step delivers, or notices that it has ended."""
+    match step.action, step.arguments:
+        case "notice", {"node": node, "of": peer, "connection": own}:
+            return node, peer, int(own)
+    match LinkSlots.of(step.model).source_queue(step.step, step.before):
+        case sender, receiver, int(number):
+            return receiver, sender, number
+    return None
+
+
 def connection_suffix(step: TraceStep) -> str:
     """Name the tcp connection on which a step delivers, if there is one."""
-    key = LinkSlots.of(step.model).source_queue(step.step, step.before)
-    # The key is (sender, receiver, connection number); the number is None without tcp.
-    if key is None or key[2] is None:
+    if (end := step_end(step)) is None:
         return ""
-    noun = "ended connection" if step.action == "deliver ended" else "connection"
-    return f" on {noun} {key[2]}"
+    ended = "ended " if step.action == "deliver ended" else ""
+    return f" on {ended}{step.names_before.text(*end)}"
 
 
 def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the connections that a step opens, ends or closes, with each node's own numbers."""
-    before, after = map(LinkSlots.of(step.model).connections, (step.before, step.after))
-    # An end is identified by its first three fields: node, peer and number.
-    kept = {end[:3] for end in after}  # whether live or not
+    """Yield the connections that a step opens, ends or closes."""
+    slots = LinkSlots.of(step.model)
+    before = step.names_before.ends(slots, step.before)
+    after = step.names_after.ends(slots, step.after)
+
+    def change(end: ConnectionEnd, name: int, verb: str, names: ConnectionNames) -> SlotChange:
+        text = f"connection {name} to {end.peer} {verb}"
+        return SlotChange(end.node, text, text + names.aside(end.node, end.peer, end.number))
+
+    kept = {(end.node, end.number, name) for end, name in after}  # whether live or not
     # The headline of a "notice" step already says that the connection has ended.
-    verbs = {end: "closes" for end in before if end[:3] not in kept and step.action != "notice"}
-    verbs |= {
-        end: "opens" if end.is_live else "ends unnoticed" for end in after if end not in before
-    }
-    for end, verb in verbs.items():
-        yield SlotChange(end.node, f"connection {end.number} to {end.peer} {verb}")
+    noticed = step_end(step) if step.action == "notice" else None
+    for end, name in before:
+        if (end.node, end.number, name) not in kept and end[:3] != noticed:
+            yield change(end, name, "closes", step.names_before)
+    for end, name in after:
+        if (end, name) not in before:
+            yield change(end, name, "opens" if end.is_live else "ends unnoticed", step.names_after)
 
 
 def message_changes(step: TraceStep) -> Iterator[SlotChange]:
@@ -103,7 +122,7 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     # `slots.live` is empty without tcp. A queue is (sender, receiver, connection number).
     for (u, v, number), removed, added in queue_changes(slots, step) if slots.live else ():
         if number is not None:
-            suffix = f" on connection {number}"
+            suffix = f" on connection {step.names_after.name(v, u, number)}"
             if (u, v) in held:
                 suffix += ", held by the partition"
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
@@ -168,16 +187,18 @@ def format_ticks(earliest: int, latest: int) -> str:
 
 
 def format_queued(item: Any, show: Callable[[Any], str]) -> str:
-    """Format an item of a queue in full: a message with its counters, or an ended connection."""
+    """Format a message of a queue in full, with its counters."""
     if isinstance(item, Timed):
         return f"{show(item.item)} ({format_ticks(item.earliest, item.latest)})"
-    if isinstance(item, Ended):
-        unread = ", ".join(format_queued(message, show) for message in item.messages)
-        return f"connection {item.number}: {unread or 'nothing left to read'}"
     return show(item)
 
 
-def format_fault_slot(label: str, value: Any) -> str | None:
+def format_unread(connection: Ended, show: Callable[[Any], str]) -> str:
+    unread = ", ".join(format_queued(message, show) for message in connection.messages)
+    return unread or "nothing left to read"
+
+
+def format_fault_slot(label: str, value: Any, connection_text: Callable[[int], str]) -> str | None:
     """Format the budget of partitions, or a fault's flag; None for any other slot."""
     kind = label.partition(" ")[0]
     if kind == "(partitions)":
@@ -186,5 +207,6 @@ def format_fault_slot(label: str, value: Any) -> str | None:
     # What remains are the flags of one direction, labelled "live a→b" or "blocked a→b".
     if "→" not in label or isinstance(value, tuple):
         return None
-    live = "no connection" if value is None else f"connection {value}"
-    return {"live": live, "blocked": str(bool(value))}.get(kind)
+    if kind == "live":
+        return "no connection" if value is None else connection_text(value)
+    return str(bool(value)) if kind == "blocked" else None

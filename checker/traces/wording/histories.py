@@ -7,32 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Protocol
+from typing import Any
 
+from roamcheck.checker.traces.fates import ExecutedStep
 from roamcheck.model.compiler.text import stable_repr
 from roamcheck.model.history import Call, Failure, Return, client_text, is_history, values_in
-from roamcheck.model.interface import Model, State, Step, step_input
+from roamcheck.model.interface import Model, State, step_input
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.snapshot import unpack
 from roamcheck.nodes.violation import Violation
 
 from .changes import SlotChange
-
-
-class ExecutedStep(Protocol):
-    """The part of a `TraceStep` that is used here."""
-
-    @property
-    def number(self) -> int: ...
-
-    @property
-    def step(self) -> Step: ...
-
-    @property
-    def before(self) -> State: ...
-
-    @property
-    def error(self) -> Exception | None: ...
 
 
 def history_slots(model: Model) -> dict[str, int]:

@@ -15,7 +15,7 @@ from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
-from roamcheck.model.compiler.channels import payload
+from roamcheck.model.compiler.channels import Ended, payload
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.timers import FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
@@ -31,6 +31,7 @@ from . import fault_text
 from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display_value
 from .histories import history_slots, note_changes
 from .readable import fold, node_attributes, readable
+from .replies import stray_reply_notes
 
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (
@@ -272,11 +273,23 @@ class NodePresenter(Presenter):
                 return "{" + ", ".join(f"{key_label(name, key)}: {n}" for key, n in pairs) + "}"
         return ", ".join(counts)
 
-    def labelled_slot_lines(self, label: str, value: Value) -> list[str]:
+    def labelled_slot_lines(
+        self, label: str, value: Value, connection_text: Callable[[int], str] = str
+    ) -> list[str]:
         if label in ("(crashes)", "(disconnects)") and not isinstance(value, NodeState):
             return [f"remaining: {self.budget_text(label.strip('()'), value)}"]
-        text = None if isinstance(value, NodeState) else fault_text.format_fault_slot(label, value)
+        if isinstance(value, NodeState):
+            return self.slot_lines(value)
+        if type(value) is tuple and value and isinstance(value[0], Ended):
+            return [
+                f"{connection_text(c.number)}: {fault_text.format_unread(c, self.format_message)}"
+                for c in value
+            ]
+        text = fault_text.format_fault_slot(label, value, connection_text)
         return self.slot_lines(value) if text is None else [text]
+
+    def notes(self, trace: Trace) -> list[str]:
+        return stray_reply_notes(trace) if LinkSlots.of(trace.model).live else []
 
     def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
         initial = trace.vectors[0]

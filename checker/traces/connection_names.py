@@ -1,0 +1,109 @@
+"""Give each tcp connection of a trace one name.
+
+States and handlers use each node's own numbers, which differ between the ends of a connection, and
+are reused. A trace instead counts its connections from 0, in the order in which they open.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.analysis.handler_code import handler_code
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.outcomes import CONNECTION_EVENTS
+from roamcheck.nodes.values.snapshot import node_class
+
+from .links import ConnectionEnd, LinkSlots
+
+End = tuple[str, str, int]  # a node, its peer, and the node's own number for the connection
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectionNames:
+    """The names at one position of a trace. A number that is free keeps its last name."""
+
+    by_end: Mapping[End, int] = field(default_factory=dict)
+    readers: frozenset[str] = frozenset()  # the nodes whose handlers get their own numbers
+
+    @staticmethod
+    def initially(model: Model, state: State) -> ConnectionNames:
+        """Name the initial links, of which two nodes have at most one."""
+        links: dict[frozenset[str], int] = {}
+        by_end = {
+            (node, peer, number): links.setdefault(frozenset((node, peer)), len(links))
+            for node, peer, number, _ in LinkSlots.of(model).connections(state)
+        }
+        readers = frozenset(
+            spec.name
+            for spec, value in zip(model.layout.slots, state, strict=True)
+            if isinstance(value, NodeState) and reads_numbers(node_class(value.node))
+        )
+        return ConnectionNames(by_end, readers)
+
+    def after(self, events: Sequence[Event]) -> ConnectionNames:
+        """Return the names after a step that makes these handler calls."""
+        names = self
+        for ends in opened_connections(events):
+            name = max(names.by_end.values(), default=-1) + 1
+            names = replace(names, by_end={**names.by_end, **dict.fromkeys(ends, name)})
+        return names
+
+    def name(self, node: str, peer: str, number: int) -> int:
+        """Return the name of a node's connection. Outside a trace, that is the node's number."""
+        return self.by_end.get((node, peer, number), number)
+
+    def ends(self, slots: LinkSlots, state: State) -> list[tuple[ConnectionEnd, int]]:
+        """Return each end of each connection in the state, with its name."""
+        return [
+            (end, self.name(end.node, end.peer, end.number)) for end in slots.connections(state)
+        ]
+
+    def aside(self, node: str, peer: str, number: int, *, always: bool = False) -> str:
+        """Return the node's own number as a remark, if it differs and can be in its state."""
+        matters = always or node in self.readers
+        differs = self.name(node, peer, number) != number
+        return f" ({node} calls it {number})" if matters and differs else ""
+
+    def text(self, node: str, peer: str, number: int, *, always: bool = False) -> str:
+        """Return a phrase such as "connection 2 (b calls it 0)"."""
+        aside = self.aside(node, peer, number, always=always)
+        return f"connection {self.name(node, peer, number)}{aside}"
+
+
+UNNAMED = ConnectionNames()
+
+
+def reads_numbers(kind: type) -> bool:
+    """Return whether a handler of this class has the parameter `connection`."""
+    codes = filter(None, (handler_code(kind, event) for event in CONNECTION_EVENTS))
+    return any(
+        "connection" in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+        for code in codes
+    )
+
+
+def connection_calls(events: Sequence[Event]) -> Iterator[tuple[str, End]]:
+    """Yield each handler that a step calls for a connection, with the end at which it runs."""
+    number = None
+    for node, event, arguments in events:
+        if number is not None:
+            yield event, (node, arguments[0], number)
+        # The event "connection" precedes the call to which it belongs.
+        number = arguments[0] if event == "connection" else None
+
+
+def opened_connections(events: Sequence[Event]) -> Iterator[list[End]]:
+    """Yield the ends of each connection that a step opens.
+
+    States would not do: a step can close a connection and give its numbers to a new one.
+    """
+    accepted: list[End] = []
+    for event, end in connection_calls(events):
+        if event == "link_up":
+            accepted = [end]
+        elif event == "opened":
+            yield [*accepted, end]
+            accepted = []

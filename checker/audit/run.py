@@ -67,7 +67,7 @@ def audited(
         max_length = min(2 * result.stats.depth + 10, MAX_LENGTH)
         steps = budget or default_budget(result.stats, lockstep.model)
         # One collection would walk all that the search has stored, and cost more than the audit.
-        with nullcontext() if budget else gc_disabled():
+        with nullcontext() if budget else gc_disabled(may_collect=False):
             found = lockstep.run(steps, max_length)
     except KeyboardInterrupt:
         audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)

@@ -12,10 +12,13 @@ COMMAND_THRESHOLD = 5_000_000  # new objects between collections
 
 
 @contextmanager
-def gc_disabled() -> Iterator[None]:
-    """Disable the cyclic garbage collector: scanning the tables costs more than filling them."""
+def gc_disabled(*, may_collect: bool = True) -> Iterator[None]:
+    """Disable the cyclic garbage collector: scanning the tables costs more than filling them.
+
+    `may_collect` should be false while the tables of the latest search are still in use.
+    """
     # Collect first, or a series of searches would never free its garbage.
-    if gc.isenabled() and gc.get_count()[0] > MAX_UNCOLLECTED:
+    if may_collect and gc.isenabled() and gc.get_count()[0] > MAX_UNCOLLECTED:
         gc.collect()
     was_enabled = gc.isenabled()
     gc.disable()

@@ -21,7 +21,6 @@ from time import thread_time
 from typing import Any
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
-from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.traces.elapsed import is_tick
 from roamcheck.checker.traces.replay import execute_step
 from roamcheck.checker.traces.trace import TraceStep
@@ -32,6 +31,7 @@ from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.values.identity import identity, is_same
 
+from .deadline import Deadline, OutOfTime
 from .parts import GrownPart, Parts, message_kind
 from .sizes import fault_of
 
@@ -60,12 +60,14 @@ class Budget:
     """The steps that remain. It outlives a rebuild of the model."""
 
     steps: int
-    deadline: float = field(default_factory=lambda: thread_time() + MAX_CPU_SECONDS)
+    deadline: Deadline
+    # At this CPU time the steps count as spent, and the diagnosis goes on with what it has.
+    cut_off: float = field(default_factory=lambda: thread_time() + MAX_CPU_SECONDS)
 
     def spend(self, steps: int) -> None:
-        check_interrupt()
+        self.deadline.check()
         self.steps -= steps
-        if thread_time() >= self.deadline:
+        if thread_time() >= self.cut_off:
             self.steps = min(self.steps, -1)
         if self.steps < 0:
             raise OutOfSteps
@@ -203,7 +205,7 @@ class CycleSearch:
         """Abandon a block in which the user's code raises. Reporting that is up to the search."""
         try:
             yield
-        except (RebuildModel, MemoryError, OutOfSteps):
+        except (RebuildModel, MemoryError, OutOfSteps, OutOfTime):
             raise
         except Exception:
             self.has_open_run = True

@@ -5,7 +5,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from time import monotonic
+from math import inf
+from time import monotonic, process_time
 
 from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.loading.networks import NetworkSystem
@@ -18,8 +19,13 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.errors import RoamcheckError
 
+from .deadline import Deadline, OutOfTime
+
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
+# The search may yet finish, so its diagnosis gets only this share of the CPU time used so far.
+NOTE_SHARE = 0.08
+RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
 # The effort is the number of states in one count; sample runs get half as many steps. It follows
@@ -31,14 +37,20 @@ NOTE_EFFORT = 4_000  # less, because the search may yet finish
 MIN_SAMPLE_STEPS = 4_000
 
 
-def diagnose(system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT) -> Diagnosis:
-    """Return why the search of `system` goes on after `searched` states."""
+def diagnose(
+    system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT, seconds: float = inf
+) -> Diagnosis:
+    """Return why the search of `system` goes on after `searched` states.
+
+    Raises OutOfTime after `seconds` of CPU time.
+    """
     # Most checks finish without a diagnosis.
     from .cycles import Budget, CycleSearch
     from .sizes import CountingBuilder, count_states, factors
 
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
-    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS))
+    deadline = Deadline(seconds)
+    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
     # Merging dict orders is sound only once it is verified, so the sample runs do without.
     exact = replace(system, merges_dicts=False)
     try:
@@ -48,12 +60,14 @@ def diagnose(system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT)
         if cycle is not None:
             return Diagnosis(cycle)
         builder = CountingBuilder(system)
-        whole = count_states(builder, effort)
+        whole = count_states(builder, effort, deadline)
         return Diagnosis(
             states=whole.states if whole.is_complete else None,
             runs=runs,
-            factors=tuple(factors(builder, whole, searched, effort)),
+            factors=tuple(factors(builder, whole, searched, effort, deadline)),
         )
+    except OutOfTime:
+        raise
     except (RoamcheckError, MemoryError):  # in states that the search may never have reached
         return Diagnosis()
 
@@ -71,15 +85,18 @@ class Diagnostician:
         """Return a progress callback that also logs the diagnosis if the search takes long."""
         if not isinstance(self.builder.system, NetworkSystem):
             return observe
-        return with_note(observe, self.note)
+        return with_note(observe, self.note, self.outlook)
 
-    def note(self, progress: Progress) -> str:
-        assert isinstance(self.builder.system, NetworkSystem)
-        diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT)
+    def outlook(self) -> str:
         limit = self.state_limit()
-        if limit is None:
+        return "no limit on states is set" if limit is None else f"it will stop at {limit}"
+
+    def note(self, progress: Progress, seconds: float) -> str:
+        assert isinstance(self.builder.system, NetworkSystem)
+        diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
+        if self.state_limit() is None:
             diagnosis = replace(diagnosis, limit="max_memory")
-        lines = ["no limit on states is set" if limit is None else f"it will stop at {limit}"]
+        lines = [self.outlook()]
         for line in map(escape_controls, diagnosis.lines()):
             lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
         return "\n".join(lines)
@@ -135,17 +152,35 @@ class Diagnostician:
 
 
 def with_note(
-    observe: Callable[[Progress], None] | None, note: Callable[[Progress], str]
+    observe: Callable[[Progress], None] | None,
+    note: Callable[[Progress, float], str],
+    outlook: Callable[[], str],
 ) -> Callable[[Progress], None]:
-    """Return a progress callback that also logs a note once, if the search takes long."""
-    deadline: float | None = monotonic() + SECONDS_BEFORE_NOTE
+    """Return a progress callback that also logs a note once, if the search takes long.
+
+    `note` gets the CPU seconds that it may take. If its first attempt needs more, `outlook` is
+    logged for the time being.
+    """
+    due = monotonic() + SECONDS_BEFORE_NOTE
+    began = process_time()
+    next_attempt = 0.0  # in CPU seconds since `began`
+
+    def attempt(progress: Progress, used: float) -> float:
+        """Log what is known, and return when to try again."""
+        try:
+            LOG.warning("note: still searching: %s", note(progress, NOTE_SHARE * used))
+        except OutOfTime:
+            if not next_attempt:
+                LOG.warning("note: still searching: %s", outlook())
+            return RETRY_GROWTH * (process_time() - began)
+        return inf
 
     def callback(progress: Progress) -> None:
-        nonlocal deadline
+        nonlocal next_attempt
         is_half_done = progress.expected is not None and progress.expected < 2 * progress.states
-        if deadline is not None and monotonic() > deadline and not is_half_done:
-            deadline = None
-            LOG.warning("note: still searching: %s", note(progress))
+        used = process_time() - began
+        if monotonic() > due and used >= next_attempt and not is_half_done:
+            next_attempt = attempt(progress, used)
         if observe is not None:
             observe(progress)
 

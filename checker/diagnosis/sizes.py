@@ -11,7 +11,6 @@ from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.checker.engines.reference import StopSearch
-from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.verdicts.diagnosis import Factor
 from roamcheck.checker.verdicts.verdict import StepFailed
@@ -23,6 +22,8 @@ from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
 
+from .deadline import Deadline
+
 # The keywords of `Network` whose steps have an action of their own. Other faults name their budget.
 KEYWORDS = {
     "lose": "losses",
@@ -31,7 +32,7 @@ KEYWORDS = {
 }
 MIN_FACTOR = 1.5  # a smaller one is not worth naming
 STATES_PER_EVALUATION = 4  # a count also ends if its handler calls cost more than its states
-STATES_PER_TEST = 100  # of that limit, and for Ctrl-C
+STATES_PER_TEST = 100  # of that limit, and of the deadline
 MAX_DEPTH = 1_000  # deeper states of a narrow model may be too large to hold
 
 
@@ -63,7 +64,9 @@ def fault_of(step: Step) -> str | None:
     return keyword or ("may" if is_move else None)
 
 
-def count_states(builder: CountingBuilder, max_states: int, without: str | None = None) -> Count:
+def count_states(
+    builder: CountingBuilder, max_states: int, deadline: Deadline, without: str | None = None
+) -> Count:
     """Count up to `max_states` states as a check would, but without partial-order reduction.
 
     The steps of the fault `without` are left out. Unlike compiling another network, that lets all
@@ -71,7 +74,7 @@ def count_states(builder: CountingBuilder, max_states: int, without: str | None 
     """
 
     def next_milestone(search: MemoizedSearch) -> int | None:
-        check_interrupt()
+        deadline.check()
         is_costly = sum(search.evaluated) * STATES_PER_EVALUATION > max_states
         return None if is_costly else len(search.states) + STATES_PER_TEST
 
@@ -102,21 +105,26 @@ def count_states(builder: CountingBuilder, max_states: int, without: str | None 
     return builder.with_model(count)
 
 
-def factors(builder: CountingBuilder, whole: Count, searched: int, max_states: int) -> list[Factor]:
+def factors(
+    builder: CountingBuilder, whole: Count, searched: int, max_states: int, deadline: Deadline
+) -> list[Factor]:
     """Return what multiplies the states, the largest factor first.
 
     `whole` is the count of the whole model, which is also known to have `searched` states.
     """
-    found = [*budget_factors(builder, whole, searched, max_states), *filter(None, [whole.clocks])]
+    found = [
+        *budget_factors(builder, whole, searched, max_states, deadline),
+        *filter(None, [whole.clocks]),
+    ]
     large = [each for each in found if each.states_with >= MIN_FACTOR * each.states_without > 0]
     return sorted(large, key=lambda each: each.states_without / each.states_with)
 
 
 def budget_factors(
-    builder: CountingBuilder, whole: Count, searched: int, max_states: int
+    builder: CountingBuilder, whole: Count, searched: int, max_states: int, deadline: Deadline
 ) -> Iterator[Factor]:
     for keyword in whole.faults:
-        without = count_states(builder, max_states, keyword)
+        without = count_states(builder, max_states, deadline, keyword)
         known = max(whole.states, searched)
         total = without.states if without.is_complete else None
         if total is not None and known >= MIN_FACTOR * total:

@@ -3,12 +3,13 @@
 import json
 import logging
 from dataclasses import dataclass, replace
+from types import SimpleNamespace
 
 import pytest
 
 from roamcheck import ALL, Inject, Network, Node, check, load
 from roamcheck.checker.check import check_system
-from roamcheck.checker.diagnosis import cycles, run
+from roamcheck.checker.diagnosis import cycles, deadline, run
 from roamcheck.checker.options import EngineOptions
 
 
@@ -277,7 +278,7 @@ def test_ctrl_c_during_the_diagnosis_keeps_the_result(monkeypatch):
     def interrupt():
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(cycles, "check_interrupt", interrupt)
+    monkeypatch.setattr(deadline, "check_interrupt", interrupt)
     stats = check(beacon(), max_states=20).stats
     assert (stats.states, stats.interrupted, stats.diagnosis) == (20, True, None)
 
@@ -300,6 +301,7 @@ class LoudBeacon(Beacon):
 def test_note_about_a_long_search_leaves_that_search_alone(monkeypatch, caplog):
     network = Network({"a": LoudBeacon(), "b": Sink()})
     monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
+    monkeypatch.setattr(run, "NOTE_SHARE", 1e12)
     with caplog.at_level(logging.WARNING, "roamcheck"):
         result = check(network, max_states=20)
     (note,) = caplog.messages
@@ -307,6 +309,37 @@ def test_note_about_a_long_search_leaves_that_search_alone(monkeypatch, caplog):
     assert "Each round of this cycle adds 1 Loud" in note
     assert max(map(len, note.splitlines())) <= 80
     assert (result.stats.states, SHOWN) == (20, [])
+
+
+def test_a_diagnosis_without_time_leaves_only_the_limit_in_the_note(monkeypatch, caplog):
+    monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
+    monkeypatch.setattr(run, "NOTE_SHARE", 0)
+
+    with caplog.at_level(logging.WARNING, "roamcheck"):
+        result = check(Network({"a": Counter()}), max_states=20)
+    assert caplog.messages == ["note: still searching: it will stop at the limit of 20 states"]
+    assert result.stats.diagnosis.cycle is not None
+
+
+def test_a_note_that_runs_out_of_time_is_repeated_with_more(monkeypatch, caplog):
+    allowances = []
+    clock = SimpleNamespace(seconds=0)
+
+    def note(progress, seconds):
+        allowances.append(seconds)
+        if seconds < 2:
+            raise run.OutOfTime
+        return "diagnosis"
+
+    monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
+    monkeypatch.setattr(run, "process_time", lambda: clock.seconds)
+    callback = run.with_note(None, note, lambda: "outlook")
+    with caplog.at_level(logging.WARNING, "roamcheck"):
+        for seconds in range(10, 1_000, 10):
+            clock.seconds = seconds
+            callback(SimpleNamespace(expected=None))
+    assert allowances == pytest.approx([0.8, 2.4])
+    assert [text.split()[-1] for text in caplog.messages] == ["outlook", "diagnosis"]
 
 
 def test_the_search_for_a_cycle_gives_up_when_its_time_is_spent(monkeypatch):

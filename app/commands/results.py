@@ -196,7 +196,7 @@ class Reporter:
         assumed = {result.system.world: result.heading()[1:] for result in (real, ideal)}
         common = [line for line in assumed["real"] if line in assumed["ideal"]]
         own = [
-            line if f"world {world}" in line else f"{world}: {line}"
+            f"{world}: {line}"
             for world, lines in assumed.items()
             for line in lines
             if line not in common

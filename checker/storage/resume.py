@@ -128,6 +128,8 @@ def _first_difference(stored: Mapping[str, object], current: Mapping[str, object
             continue
         if isinstance(old, dict) and isinstance(new, dict):
             return f"{key}: {_first_difference(old, new)}"
+        if key.endswith("s") and (isinstance(old, list) or isinstance(new, list)):
+            return f"its {key} are {_abbreviate(old)}, here they are {_abbreviate(new)}"
         return f"its {key} is {_abbreviate(old)}, here it is {_abbreviate(new)}"
     return None
 

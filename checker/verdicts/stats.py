@@ -85,12 +85,14 @@ class Stats:
         scope = " within the bounds" if self.bounded else ""
         if self.reductions:
             return f"reduced to {states}{scope}, all explored"
-        return f"all {states}{scope} explored"
+        return f"{'' if self.states == 1 else 'all '}{states}{scope} explored"
 
     def extent(self) -> str:
         """Return the counts as a phrase."""
         if self.sampling is not None:
-            states = "on live objects" if self.live_examples else f"{self.states:,} states seen"
+            states = (
+                "on live objects" if self.live_examples else f"{plural(self.states, 'state')} seen"
+            )
             if 0 < self.live_examples < self.examples:
                 states = f"{self.live_examples:,} of the runs {states}"
             return (
@@ -98,10 +100,11 @@ class Stats:
                 f" {self.transitions:,} steps, the longest run {self.depth}, {states}"
             )
         scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
-        return (
-            f"{scope} {self.states:,} states, {self.transitions:,} transitions, depth {self.depth},"
-            f" {self.quiescent:,} quiescent"
-        )
+        states = f"{scope} {plural(self.states, 'state')}"
+        if scope == "all" and self.states == 1:
+            states = "1 state"
+        transitions = plural(self.transitions, "transition")
+        return f"{states}, {transitions}, depth {self.depth}, {self.quiescent:,} quiescent"
 
     def summary(self) -> list[str]:
         """Return the counts, the collision odds and the reductions as lines of text."""

@@ -45,6 +45,11 @@ def test_piped_output_has_no_trailing_spaces(command, tmp_path):
     assert " \n" not in output
 
 
+def test_each_world_labels_its_own_assumptions(tmp_path):
+    output = roamcheck("check", "child-above-parent", "--world", "both", cwd=tmp_path).stdout
+    assert re.findall(r"(?m)^(.*)assumes:", output) == ["real: ", "ideal: "]
+
+
 @pytest.mark.parametrize(
     ("returned", "details"), [(False, "expected: the phone is silent;"), ("it rang", "it rang;")]
 )

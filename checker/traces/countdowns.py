@@ -1,0 +1,251 @@
+"""Follow each timer, message and link request of a timed execution from its start to its end.
+
+States do not say which item is which: two messages can be equal, and a restarted timer can look
+like the old one. So each step is fired again in a *tagged* state, in which an item's `latest`
+counter holds a unique number. Steps only copy counters and test them for zero, so the tags come out
+wherever the items went, and what has no tag is new. No rule of any fault is repeated here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any, Protocol
+
+from roamcheck.model.compiler.branching import NodeAction
+from roamcheck.model.compiler.channels import Timed
+from roamcheck.model.compiler.durations import parse_duration
+from roamcheck.model.compiler.layout import has_tag
+from roamcheck.model.effects import Branch
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Slot,
+    State,
+    Step,
+    failed_guard,
+    fire,
+    footprint_in_state,
+    step_input,
+)
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import ExactTuple, is_same
+
+FIRST_TAG = 10**18  # above any counter
+# Maps an item's timer name (None for a queued item) and its two counters to new counters.
+Recount = Callable[[str | None, Any, Any], tuple[Any, Any]]
+
+
+class ExecutedStep(Protocol):
+    """The part of a `TraceStep` that decides its timing."""
+
+    @property
+    def step(self) -> Step: ...
+
+    @property
+    def before(self) -> State: ...
+
+    @property
+    def after(self) -> State: ...
+
+    @property
+    def error(self) -> Exception | None: ...
+
+
+@dataclass(eq=False)
+class Countdown:
+    """One run of a timer, or one item in a queue. Events count from 1; 0 is the initial state."""
+
+    name: str  # such as "latency" or "timer 'retry' of a"
+    low: int  # its exact bounds, in microseconds
+    high: int
+    start: int  # the event that started it
+    end: int  # the last event before which it exists
+    uses: list[int] = field(default_factory=list)  # the events that need `low` to have passed
+
+
+def recounted(value: Any, recount: Recount) -> Any:
+    """Return the value of a timed slot with other counters."""
+    if isinstance(value, NodeState):
+        clocks = ((name, *recount(name, *counters)) for name, *counters in value.clocks)
+        return value.with_clocks(tuple(clocks))
+    if isinstance(value, Timed):
+        return Timed(value.item, *recount(None, value.earliest, value.latest))
+    if isinstance(value, tuple):
+        return tuple(recounted(item, recount) for item in value)
+    if hasattr(value, "messages"):  # a connection
+        return replace(value, messages=recounted(value.messages, recount))
+    return value
+
+
+def tags_in(value: Any) -> list[int]:
+    """Return the tags in a slot of a tagged state, in order."""
+    tags = []
+
+    def collect(_: str | None, earliest: int, tag: int) -> tuple[int, int]:
+        tags.append(tag)
+        return earliest, tag
+
+    recounted(value, collect)
+    return tags
+
+
+class Countdowns:
+    """The countdowns of an execution, by tag. `states[n]` is the tagged state after event n."""
+
+    def __init__(self, model: Model, initial: State) -> None:
+        self.model = model
+        self.tick = model.steps[-1]
+        self.slots = self.tick.footprint.appends  # the timed ones
+        action = next(step.act.action for step in model.steps if isinstance(step.act, Branch))
+        assert isinstance(action, NodeAction)
+        self.layout: Any = action.layout
+        self.latency = parse_duration(self.layout.net.latency, "latency", is_maximum=True)
+        self.by_tag: dict[int, Countdown] = {}
+        self.states: list[State] = []
+        self.places: list[dict[int, Slot]] = []  # for each state, the slot of each tag
+        self.add_state(initial)
+
+    def add_state(self, state: State) -> None:
+        """Append the state after the next event, and start a countdown for each untagged item."""
+        values = [*state]
+        for slot in self.slots:
+            values[slot] = self.tagged(slot, state[slot])
+        self.places.append({tag: slot for slot in self.slots for tag in tags_in(values[slot])})
+        self.states.append(ExactTuple(values))
+
+    def tagged(self, slot: Slot, value: Any) -> Any:
+        event = len(self.states)
+
+        def tag(timer: str | None, _: int, latest: int) -> tuple[int, int]:
+            if latest not in self.by_tag:
+                latest = FIRST_TAG + len(self.by_tag)
+                self.by_tag[latest] = Countdown(*self.bounds(slot, value, timer), event, event)
+            return 0, latest
+
+        return recounted(value, tag)
+
+    def bounds(self, slot: Slot, value: Any, timer: str | None) -> tuple[str, int, int]:
+        """Return the name and the exact bounds of a timer, or of a new item in a queue."""
+        name = self.layout.names[slot]
+        if timer is not None:
+            label = f"timer {timer!r} of {name}"
+            return label, *parse_duration(self.layout.timers(value)[timer], label)
+        # Only a message between two different nodes has a minimum delay.
+        is_local = has_tag(name, "wish") or name[0] == name[1]
+        return "latency", 0 if is_local else self.latency[0], self.latency[1]
+
+    def follow(self, executed: ExecutedStep | None) -> None:
+        """Add an event: a step other than the tick, or None for a moment when nothing happens."""
+        event = len(self.states)
+        for tag in self.places[-1]:
+            self.by_tag[tag].end = event
+        used, after = ([], self.states[-1]) if executed is None else self.refire(executed)
+        for tag in used:
+            self.by_tag[tag].uses.append(event)
+        self.add_state(after)
+
+    def refire(self, executed: ExecutedStep) -> tuple[list[int], State]:
+        """Return the tags of the items that a step serves, and the tagged state after it."""
+        step = executed.step
+        state: list[Any] = [*self.states[-1]]
+        used: list[int] = []
+        narrowed = footprint_in_state(self.model, step, executed.before)
+        assert not isinstance(narrowed, Disabled)
+        if isinstance(narrowed.message, Timed):
+            # Of equal messages the oldest goes first: it is ready first, and due first.
+            channel, _ = self.model.hints.dynamic_footprints[step.action, step.arguments]
+            copies = [each for each in state[channel] if is_same(each.item, narrowed.message.item)]
+            oldest = min(copies, key=lambda each: each.latest)
+            step = replace(step, footprint=replace(narrowed, message=oldest))
+            used = [oldest.latest]
+        elif step.action == "lose" and (channel := self.lossy_channel(executed)) is not None:
+            return self.refire_loss(executed, channel)
+        elif step.serves in self.slots and isinstance(state[step.serves], NodeState):
+            if step.action == "timeout":
+                used = [self.prepare_timeout(executed, state)]
+        elif step.serves in self.slots:
+            used = self.head(step, state[step.serves])
+        return used, self.states[-1] if executed.error else self.fired(step, state)
+
+    def fired(self, step: Step, state: list[Any]) -> State:
+        after = fire(self.model, step, ExactTuple(state))
+        assert not isinstance(after, Disabled), f"{step} depends on a countdown: {after}"
+        return after
+
+    def head(self, step: Step, queue: tuple[Any, ...]) -> list[int]:
+        """Return the tag of the first item in the queue, or in its connection that `step` names."""
+        number = dict(step.arguments).get("connection")
+        lanes = (each for each in queue if str(getattr(each, "number", "")) == number)
+        return tags_in(next(lanes, queue))[:1]
+
+    def prepare_timeout(self, executed: ExecutedStep, state: list[Any]) -> int:
+        """Return the tag of the timer that fires, and restore in `state` which ones are ready.
+
+        The steps of a node's timeouts are numbered among its ready timers.
+        """
+        step = executed.step
+        assert step.serves is not None
+        assert step.fairness_class is not None
+        node: Any = executed.before[step.serves]
+        minimums = {name: earliest for name, earliest, _ in node.clocks}
+        tags = {name: tag for name, _, tag in state[step.serves].clocks}
+        state[step.serves] = recounted(state[step.serves], lambda n, _, tag: (minimums[n], tag))
+        fairness_class: Any = step.fairness_class(step_input(step, executed.before))
+        return int(tags[fairness_class[-1]])
+
+    def lossy_channel(self, executed: ExecutedStep) -> Slot | None:
+        """Return the FIFO channel of a loss, or None if the step is a move of that name."""
+        arguments = dict(executed.step.arguments)
+        slot: Slot | None = self.layout.slot.get((arguments.get("from"), arguments.get("to")))
+        if slot is None:
+            return None
+        # Parallel connections have further channels, of which the step reads only its own.
+        return next(each for each in executed.step.footprint.reads if each in self.slots)
+
+    def refire_loss(self, executed: ExecutedStep, channel: Slot) -> tuple[list[int], State]:
+        """As `refire`, for a loss from a FIFO channel.
+
+        These steps are numbered among the distinct ready messages, so the channel stays untagged.
+        """
+        state: list[Any] = [*self.states[-1]]
+        queue = state[channel]
+        old: Any = executed.before[channel]
+        if executed.error:  # the loss of any ready message may have raised it
+            ready = [
+                each.latest for each, real in zip(queue, old, strict=True) if not real.earliest
+            ]
+            return ready, self.states[-1]
+        state[channel] = old
+        after: list[Any] = [*self.fired(executed.step, state)]
+        new = after[channel]
+        last = len(old) - 1
+        lost = next((k for k in range(last) if not is_same(old[k], new[k])), last)
+        while lost and is_same(old[lost - 1].item, old[lost].item):
+            lost -= 1
+        after[channel] = (*queue[:lost], *queue[lost + 1 :], *new[last:])
+        return [queue[lost].latest], ExactTuple(after)
+
+    def stops_time(self, tag: int, event: int) -> bool:
+        """Return whether the item, if it is overdue, keeps time from passing after this event."""
+        slot = self.places[event][tag]
+        state: list[Any] = [*self.states[event]]
+        if self.layout.names[slot] in self.layout.channels and not self.layout.policy.is_fifo:
+            # Tags make equal messages distinct, for which the model may have too few steps.
+            state[slot] = tuple(each for each in state[slot] if each.latest == tag)
+        state[slot] = recounted(state[slot], lambda _, __, t: (0, 0) if t == tag else (1, t))
+        try:
+            return failed_guard(self.tick, state) is not None
+        except Exception:  # something happens that no search has seen yet, so it is enabled
+            return True
+
+    def urgent_spans(self, tag: int) -> Iterator[tuple[int, int]]:
+        """Yield the longest spans of events during which the item would stop time."""
+        countdown = self.by_tag[tag]
+        first = None
+        for event in range(countdown.start, countdown.end + 1):
+            if event < countdown.end and self.stops_time(tag, event):
+                first = event if first is None else first
+            elif first is not None:
+                yield first, event
+                first = None

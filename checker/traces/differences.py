@@ -1,0 +1,85 @@
+"""Solve difference constraints over integer times, in which a period may occur as a parameter.
+
+Bellman-Ford finds the earliest solution, or a cycle of constraints that contradict each other. The
+length of such a cycle is linear in the period, which tells how far the period must grow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+
+class Constraint(NamedTuple):
+    """`time[later] >= time[earlier] + gap + periods * period`."""
+
+    earlier: int
+    later: int
+    gap: int
+    periods: int = 0
+    reason: Any = None
+
+
+class Solution(NamedTuple):
+    times: list[int]
+    period: int
+
+
+def solve_differences(
+    count: int, constraints: Sequence[Constraint], unit: int
+) -> Solution | list[Constraint]:
+    """Return the earliest `count` times for the shortest period, or conflicting constraints.
+
+    The period is a positive multiple of `unit`.
+    """
+    # In this order, one pass follows a whole chain of constraints in either direction.
+    forward = sorted((c for c in constraints if c.earlier <= c.later), key=lambda c: c.earlier)
+    backward = sorted((c for c in constraints if c.earlier > c.later), key=lambda c: -c.earlier)
+    period = unit
+    raised_by: list[Constraint] = []
+    while True:
+        times, cycle = earliest_times(count, forward + backward, period)
+        if not cycle:
+            return Solution(times, period)
+        periods = sum(constraint.periods for constraint in cycle)
+        if periods >= 0:  # a longer period does not help
+            return cycle + raised_by if periods else cycle
+        gap = sum(constraint.gap for constraint in cycle)
+        period = -(gap // (periods * unit)) * unit  # gap / -periods, rounded up
+        raised_by = cycle
+
+
+def earliest_times(
+    count: int, constraints: Sequence[Constraint], period: int
+) -> tuple[list[int], list[Constraint]]:
+    """Return the earliest times, and a contradictory cycle, which is empty if they are valid."""
+    times = [0] * count
+    causes: dict[int, Constraint] = {}  # by time, the constraint that raised it last
+    while True:
+        is_stable = True
+        for constraint in constraints:
+            bound = times[constraint.earlier] + constraint.gap + constraint.periods * period
+            if bound > times[constraint.later]:
+                times[constraint.later] = bound
+                causes[constraint.later] = constraint
+                is_stable = False
+        if is_stable:
+            return times, []
+        if cycle := find_cycle(causes):
+            return times, cycle
+
+
+def find_cycle(causes: dict[int, Constraint]) -> list[Constraint]:
+    """Return a cycle among the causes. If there is one, it raises its own times forever."""
+    reached_from: dict[int, int] = {}
+    for start in causes:
+        index = start
+        while index in causes and index not in reached_from:
+            reached_from[index] = start
+            index = causes[index].earlier
+        if reached_from.get(index) == start:
+            cycle = [causes[index]]
+            while cycle[-1].earlier != index:
+                cycle.append(causes[cycle[-1].earlier])
+            return cycle
+    return []

@@ -1,0 +1,254 @@
+"""Find real times for the steps of a timed execution, or the durations that rule it out.
+
+The search may run on a coarse tick with widened intervals, so its ticks prove nothing. They are
+dropped, and each remaining step, an *event*, gets a time that satisfies the exact durations:
+
+* Events keep their order.
+* A timer fires, and a message is delivered or lost, only after its minimum.
+* While an item can be served, time does not pass beyond its maximum. An item that was held back,
+  as by a partition, may be overdue when it is released. It is then served in that same instant.
+
+These are difference constraints, except that the last one is a choice between two of them. The
+ticks suggest which to take; a choice is revised only if it takes part in a conflict. On exact
+ticks the suggestion is always right. The times of a lasso's cycle repeat with a positive period.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import accumulate
+from math import gcd
+from typing import NamedTuple
+
+from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.interface import Model
+
+from .countdowns import Countdowns, ExecutedStep
+from .differences import Constraint, Solution, solve_differences
+from .elapsed import is_tick
+
+MAX_REVISIONS = 200  # of choices; giving up reports a conflict, which only makes the search refine
+
+
+class Duration(NamedTuple):
+    """The latency or a timer, with its exact bounds in microseconds."""
+
+    name: str
+    low: int
+    high: int
+
+    def __str__(self) -> str:
+        return f"{self.name} ({format_microseconds(self.low, self.high)})"
+
+
+@dataclass(frozen=True)
+class Conflict:
+    """No real times fit the execution, because of these durations."""
+
+    durations: tuple[Duration, ...]
+
+    def __str__(self) -> str:
+        return f"no times satisfy {' and '.join(map(str, self.durations))}"
+
+
+@dataclass(frozen=True)
+class Timing:
+    """Times in microseconds that satisfy every bound."""
+
+    times: tuple[int, ...]  # after each step; a tick leads to the time of the next event
+    period: int | None = None  # of a lasso's cycle
+    countdowns: Countdowns | None = field(default=None, compare=False, repr=False)
+
+
+class Deadline(NamedTuple):
+    """An item that stops time, once it is overdue, between the events `first` and `last`."""
+
+    tag: int
+    first: int
+    last: int
+
+
+def solve(
+    model: Model, steps: Sequence[ExecutedStep], loop_start: int | None = None
+) -> Timing | Conflict:
+    """Return the earliest times for `steps`, such as `Trace.steps`, or why there are none.
+
+    With `loop_start`, `steps[loop_start:]` must be able to repeat forever while time diverges.
+    """
+    if not steps:
+        return Timing(())
+    return Problem(model, steps, loop_start).solve()
+
+
+class Problem:
+    """The constraints of one execution. A cycle is unrolled until its constraints repeat."""
+
+    def __init__(self, model: Model, steps: Sequence[ExecutedStep], loop_start: int | None) -> None:
+        self.steps = steps
+        self.loop_start = loop_start
+        self.countdowns = Countdowns(model, steps[0].before)
+        tick = model_tick(model) or 0
+        ticks = [*accumulate(tick * is_tick(each.step) for each in steps)]
+        positions = [k for k, each in enumerate(steps) if not is_tick(each.step)]
+        events: list[ExecutedStep | None] = [steps[k] for k in positions]
+        self.suggested = [0, *(ticks[k] for k in positions)]  # by event, the time on ticks
+        self.suggested_period = 0
+        self.prefix = len(events)  # the number of events before the cycle
+        if loop_start is not None:
+            self.prefix = sum(k < loop_start for k in positions)
+            self.suggested_period = ticks[-1] - [0, *ticks][loop_start]
+            if self.prefix == len(events):  # only time passes in the cycle
+                events.append(None)
+                self.suggested.append(ticks[-1])
+        self.count = len(events)
+        for event in events:
+            self.countdowns.follow(event)
+        self.lasting: set[int] = set()  # the tags that the cycle never ends
+        self.last_round = self.count  # the event after which the last unrolled round begins
+        if loop_start is not None:
+            self.unroll(events[self.prefix :])
+        self.spans: dict[int, list[tuple[int, int]]] = {}  # by tag, see `deadlines`
+
+    def unroll(self, cycle: Sequence[ExecutedStep | None]) -> None:
+        """Repeat the cycle until a round ends with items of the same ages as it began."""
+        countdowns = self.countdowns
+
+        def ages(event: int) -> list[tuple[int, int]]:
+            starts = (
+                (slot, countdowns.by_tag[t].start) for t, slot in countdowns.places[event].items()
+            )
+            return sorted((slot, event - start) for slot, start in starts if start > self.prefix)
+
+        def old_tags(event: int) -> set[int]:
+            return {
+                t for t in countdowns.places[event] if countdowns.by_tag[t].start <= self.prefix
+            }
+
+        # Items of one kind end in the order of their starts, so each round ends an old one, or
+        # none ever will.
+        for _ in range(len(countdowns.places[-1]) + 2):
+            self.last_round = len(countdowns.states) - 1
+            for event in cycle:
+                countdowns.follow(event)
+            begin, end = self.last_round, self.last_round + len(cycle)
+            if ages(begin) == ages(end) and old_tags(begin) == old_tags(end):
+                break
+        self.lasting = countdowns.places[begin].keys() & countdowns.places[end].keys()
+        self.lasting &= old_tags(end)
+
+    def fold(self, event: int) -> tuple[int, int]:
+        """Return the event of the first round that `event` repeats, and how many rounds later."""
+        if event <= self.count:
+            return event, 0
+        rounds, offset = divmod(event - self.prefix - 1, self.count - self.prefix)
+        return self.prefix + 1 + offset, rounds
+
+    def at_least(self, earlier: int, later: int, gap: int, reason: object = None) -> Constraint:
+        (u, u_rounds), (v, v_rounds) = self.fold(earlier), self.fold(later)
+        return Constraint(u, v, gap, u_rounds - v_rounds, reason)
+
+    def suggested_gap(self, earlier: int, later: int) -> int:
+        (u, u_rounds), (v, v_rounds) = self.fold(earlier), self.fold(later)
+        return self.suggested[v] - self.suggested[u] + (v_rounds - u_rounds) * self.suggested_period
+
+    def examine(self, tag: int) -> None:
+        self.spans[tag] = [*self.countdowns.urgent_spans(tag)]
+
+    def deadlines(self) -> Iterator[Deadline]:
+        """Yield the deadlines. An item that was not examined counts as urgent all its life.
+
+        That is the strictest case and the usual one, and it takes no calls of handlers.
+        """
+        for tag, countdown in self.countdowns.by_tag.items():
+            for first, last in self.spans.get(tag, [(countdown.start, countdown.end)]):
+                yield Deadline(tag, first, last)
+
+    def is_choice(self, deadline: Deadline) -> bool:
+        """Return whether the item was held back before, and so may be overdue already."""
+        return deadline.first > self.countdowns.by_tag[deadline.tag].start
+
+    def constraints(self, revised: frozenset[Deadline]) -> Iterator[Constraint]:
+        """Yield all constraints. The `revised` choices go against what the ticks suggest."""
+        by_tag = self.countdowns.by_tag
+        for event in range(1, len(self.countdowns.states)):
+            yield self.at_least(event - 1, event, 0)
+        for tag, countdown in by_tag.items():
+            for event in countdown.uses:
+                yield self.at_least(countdown.start, event, countdown.low, tag)
+        for deadline in self.deadlines():
+            tag, first, last = deadline
+            countdown = by_tag[tag]
+            was_overdue = self.suggested_gap(countdown.start, first) >= countdown.high
+            if self.is_choice(deadline) and was_overdue != (deadline in revised):
+                yield self.at_least(last, first, 0, deadline)
+            else:
+                yield self.at_least(last, countdown.start, -countdown.high, deadline)
+            if tag in self.lasting and last > self.last_round:  # it is overdue in later rounds
+                yield self.at_least(last, max(first, self.last_round), 0, tag)
+
+    def solve(self) -> Timing | Conflict:
+        by_tag = self.countdowns.by_tag
+        bounds = (bound for each in by_tag.values() for bound in (each.low, each.high))
+        unit = gcd(*self.countdowns.latency, *bounds)
+        for tag, countdown in by_tag.items():
+            is_late = self.suggested_gap(countdown.start, countdown.end) > countdown.high
+            if is_late or tag in self.lasting:
+                self.examine(tag)
+        blamed: dict[Duration, None] = {}
+        pending: list[frozenset[Deadline]] = [frozenset()]
+        seen = {*pending}
+        while pending and len(seen) <= MAX_REVISIONS:
+            revised = pending[-1]
+            result = solve_differences(self.count + 1, [*self.constraints(revised)], unit)
+            if isinstance(result, Solution):
+                return self.timing(result)
+            reasons = [each.reason for each in result if each.reason is not None]
+            deadlines = [reason for reason in reasons if isinstance(reason, Deadline)]
+            if assumed := {deadline.tag for deadline in deadlines} - self.spans.keys():
+                for tag in assumed:
+                    self.examine(tag)
+                continue
+            pending.pop()
+            for tag in sorted(r.tag if isinstance(r, Deadline) else r for r in reasons):
+                blamed[Duration(by_tag[tag].name, by_tag[tag].low, by_tag[tag].high)] = None
+            for deadline in filter(self.is_choice, deadlines):
+                if (alternative := revised | {deadline}) not in seen:
+                    seen.add(alternative)
+                    pending.append(alternative)
+        return Conflict(tuple(blamed))
+
+    def timing(self, solution: Solution) -> Timing:
+        """Return the time after each step, given those of the events."""
+        events, period = solution
+        if self.loop_start is None:
+            end = self.final_time(events) if is_tick(self.steps[-1].step) else events[-1]
+            loop_time = 0
+        else:
+            # The cycle begins after the prefix, and one period before a time after its last event.
+            loop_time = max(events[self.prefix], events[-1] - period)
+            end = loop_time + period
+        times = []
+        event = 0
+        for position, each in enumerate(self.steps):
+            if not is_tick(each.step):
+                event += 1
+                times.append(events[event])
+            elif (
+                self.loop_start is not None and position < self.loop_start and event == self.prefix
+            ):
+                times.append(loop_time)
+            else:
+                times.append(events[event + 1] if event < self.count else end)
+        return Timing(tuple(times), None if self.loop_start is None else period, self.countdowns)
+
+    def final_time(self, events: Sequence[int]) -> int:
+        """Return how long a trace that ends in ticks waits: until all is overdue, if it can."""
+        countdowns = self.countdowns
+        due = {
+            tag: events[countdowns.by_tag[tag].start] + countdowns.by_tag[tag].high
+            for tag in countdowns.places[-1]
+        }
+        urgent = [time for tag, time in due.items() if countdowns.stops_time(tag, self.count)]
+        return max(events[-1], min(urgent, default=max(due.values(), default=0)))

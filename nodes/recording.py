@@ -37,6 +37,7 @@ LINK_DOWN = "link down"
 RECEIVER_DOWN = "receiver down"
 LOST = "lost"
 DUPLICATED = "duplicated"
+DIAL_DROPPED = "dial dropped"
 
 
 def blocked_by(causes: int) -> str:

@@ -36,6 +36,24 @@ class Ended:
     messages: tuple[Any, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class End:
+    """A node's end of a TCP connection that it knows."""
+
+    number: int
+    peer_number: int | None  # None once it has ended; negative until the peer has learned of it
+    is_counted: bool = False  # as dialled by this node, towards `Network.connections`
+
+
+@dataclass(frozen=True, slots=True)
+class Opening:
+    """A TCP connection of which a node has yet to learn."""
+
+    number: int  # negative; the node's own number replaces it
+    is_dialler: bool
+    instead_of: str | None = None  # for `opened`
+
+
 class Arrival(NamedTuple):
     """A message at the end of its channel."""
 
@@ -43,6 +61,7 @@ class Arrival(NamedTuple):
     connection: int | None = None  # the receiver's number for it, over TCP
     is_blocked: bool = False  # by a partition
     is_urgent: bool = False  # its deadline has come
+    lane: int = 0  # of a live TCP connection
 
 
 def payload(item: Any) -> Any:

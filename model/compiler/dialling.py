@@ -1,9 +1,16 @@
-"""A node's queue of `Close` and `Open` requests, shared by the checker and by `run`."""
+"""A node's queue of `Close` and `Open` requests, shared by the checker and by `run`.
+
+A request is evaluated when it is served, and by then the node may know other connections than when
+it asked. Over TCP, the queue is therefore rewritten whenever the node learns of a connection or of
+its end, so that each request keeps its meaning.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
+from dataclasses import dataclass
 from itertools import chain
+from typing import Any
 
 from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
@@ -11,45 +18,79 @@ from roamcheck.nodes.interface import Close, Open
 
 from .channels import payload, with_payload
 
+
+@dataclass(frozen=True, slots=True)
+class Crossing:
+    """An `Open` that was pending when the node learned of another connection to that peer."""
+
+    other: str
+
+
+Dial = Open | Crossing | Close
 # The peers to close, the peers to open and, only if there are any, the peers to close afterwards.
-# Plain tuples, because requests enter the digests of stored traces.
-Request = tuple[tuple[str, ...], ...]
+# Plain tuples of names, because requests enter the digests of stored traces. Only a `Crossing` and
+# a `Close` with a number stand for themselves.
+Request = tuple[tuple[Any, ...], ...]
 Queue = tuple[Request, ...]
+DIALLED = -1  # as the number in a `Close`: the connection that the preceding dial will make
 
 
-def make_request(sends: Sequence[Open | Close]) -> Request:
+def make_request(sends: Sequence[Dial]) -> Request:
     """Combine one handler's sends. The last send that names a peer decides how its link ends up.
 
     The result is (peers to close first, peers to open), plus a third tuple if some of the opened
     peers must be closed again.
     """
-    closes: list[str] = []
-    opens: list[str] = []
+    closes: list[Dial] = []
+    opens: list[Dial] = []
     last = {send.other: send for send in sends}
     for send in sends:
-        if isinstance(send, Open):
-            opens.append(send.other)
+        if not isinstance(send, Close):
+            opens.append(send)
         # A close after an open goes into the third group, unless the peer is then opened again.
-        elif send.other not in opens or isinstance(last[send.other], Open):
-            closes.append(send.other)
-    afterwards = tuple(peer for peer in opens if isinstance(last[peer], Close))
-    return (tuple(closes), tuple(opens), *([afterwards] if afterwards else []))
+        elif send.other not in map(peer_of, opens) or not isinstance(last[send.other], Close):
+            closes.append(send)
+    afterwards = [last[dial.other] for dial in opens if isinstance(last[dial.other], Close)]
+    groups = closes, opens, *([afterwards] if afterwards else [])
+    return tuple(tuple(map(entry_of, group)) for group in groups)
 
 
-def enqueue(queue: Value, requests: Iterable[Request]) -> Queue:
-    """Append each request, unless it equals the latest pending one that names any of its peers.
+def make_requests(sends: Sequence[Open | Close], connections: float) -> list[Request]:
+    """Return the requests of one handler call, given `Network.connections`.
 
-    A request is a tuple of groups of peers to close or open. `payload` strips the deadlines that it
-    has in timed mode.
+    Where the order and the number of the sends matter, each dial ends a request.
     """
-    assert isinstance(queue, tuple)
-    for request in requests:
-        peers = set(chain(*payload(request)))
-        pending = map(payload, reversed(queue))
-        related = (other for other in pending if not peers.isdisjoint(chain(*other)))
-        if next(related, None) != payload(request):
-            queue = (*queue, request)
-    return queue
+    if connections == 1 and all(type(entry_of(send)) is str for send in sends):
+        return [make_request(sends)]
+    dials = sum(isinstance(send, Open) for send in sends)
+    if dials < 2 and len({send.other for send in sends}) == len(sends):
+        return [make_request(sends)]
+    groups: list[list[Dial]] = [[]]
+    dialled = set()
+    for send in sends:
+        if isinstance(send, Open):
+            dialled.add(send.other)
+            groups[-1].append(send)
+            groups.append([])
+        elif send.connection is None and send.other in dialled:
+            groups[-1].append(Close(send.other, DIALLED))
+        else:
+            groups[-1].append(send)
+    return [make_request(group) for group in groups if group]
+
+
+def entry_of(send: Dial) -> Any:
+    """Return a send as a request holds it."""
+    return send.other if send in (Open(send.other), Close(send.other)) else send
+
+
+def peer_of(entry: str | Dial) -> str:
+    return entry if isinstance(entry, str) else entry.other
+
+
+def peers_of(request: Request) -> list[str]:
+    """Return the peers that a request names."""
+    return [*map(peer_of, chain(*payload(request)))]
 
 
 def parts_of(request: Request) -> Request:
@@ -57,19 +98,97 @@ def parts_of(request: Request) -> Request:
     return (*payload(request), ())[:3]
 
 
-def without_close(queue: Queue, peer: str) -> Queue:
-    """Return the queue with each pending `Close(peer)` cancelled."""
+def sends_of(request: Request) -> list[Dial]:
+    """Undo `make_request`."""
+    return [
+        kind(entry) if isinstance(entry, str) else entry
+        for kind, group in zip((Close, Open, Close), parts_of(request), strict=True)
+        for entry in group
+    ]
+
+
+def enqueue(queue: Value, requests: Iterable[Request], connections: float = 1) -> Queue:
+    """Append each request, unless it only repeats what is pending.
+
+    `connections` is that of the `Network`.
+    """
+    assert isinstance(queue, tuple)
+    for request in requests:
+        if not is_repeat(queue, request, connections):
+            queue = (*queue, request)
+    return queue
+
+
+def is_repeat(queue: Queue, request: Request, connections: float) -> bool:
+    """Return whether a request equals the latest pending one that names any of its peers.
+
+    A dial is a repeat only after `connections` equal ones. `payload` strips the deadlines that a
+    request has in timed mode.
+    """
+    request = payload(request)
+    peers = set(peers_of(request))
+    related = [payload(other) for other in queue if not peers.isdisjoint(peers_of(other))]
+    closes, opens, _ = parts_of(request)
+    # A connection can be closed only once, whatever is requested in between.
+    if not opens and all(isinstance(each, Close) and each.connection != DIALLED for each in closes):
+        return request in related
+    copies = connections if opens else 1
+    return len(related) >= copies and all(other == request for other in related[-int(copies) :])
+
+
+def rewritten(queue: Queue, peer: str, rewrite: Callable[[Dial], Dial | None]) -> Queue:
+    """Apply `rewrite` to each pending send that names `peer`, in order. None cancels the send."""
     kept = []
     for request in queue:
-        closes, opens, afterwards = parts_of(request)
-        sends: list[Open | Close] = [
-            *map(Close, closes),
-            *map(Open, opens),
-            *map(Close, afterwards),
-        ]
-        if remaining := [send for send in sends if send != Close(peer)]:
+        sends = (rewrite(send) if send.other == peer else send for send in sends_of(request))
+        if remaining := [send for send in sends if send is not None]:
             kept.append(with_payload(request, make_request(remaining)))
     return tuple(kept)
+
+
+def without_close(queue: Queue, peer: str, connection: int | None = None) -> Queue:
+    """Return the queue with each pending `Close(peer, connection)` cancelled."""
+    return rewritten(queue, peer, lambda send: None if send == Close(peer, connection) else send)
+
+
+def with_numbered_close(queue: Queue, peer: str, connection: int) -> Queue:
+    """Return the queue in which each pending `Close(peer)` names this connection."""
+    numbered = Close(peer, connection)
+    return rewritten(queue, peer, lambda send: numbered if send == Close(peer) else send)
+
+
+def with_answered_dial(queue: Queue, peer: str, connection: int | None) -> Queue:
+    """Return the queue in which a `Close` of the dial that was just answered has its number."""
+    is_later_dial = False
+
+    def rewrite(send: Dial) -> Dial | None:
+        nonlocal is_later_dial
+        is_later_dial |= not isinstance(send, Close)
+        return (
+            Close(peer, connection) if send == Close(peer, DIALLED) and not is_later_dial else send
+        )
+
+    return rewritten(queue, peer, rewrite)
+
+
+def with_crossings(queue: Queue, peer: str, is_linked: bool) -> Queue:
+    """Return the queue in which no new connection to `peer` can change what its dials mean.
+
+    If the node `is_linked`, only a dial that follows a `Close` would make a connection.
+    """
+    has_dialled = False
+
+    def rewrite(send: Dial) -> Dial:
+        nonlocal is_linked, has_dialled
+        if isinstance(send, Close):
+            is_linked = False
+            return Close(peer, DIALLED) if has_dialled and send.connection is None else send
+        if is_linked and isinstance(send, Open):
+            return send
+        has_dialled = True
+        return Crossing(peer)
+
+    return rewritten(queue, peer, rewrite)
 
 
 def serve(
@@ -78,7 +197,7 @@ def serve(
     """Return the link changes of the node's first Open/Close request, and the remaining queue.
 
     `links` holds its current peers and `down` the unreachable nodes. A link changes at most once
-    per step; further changes to it stay at the head of the queue.
+    per step; further changes to it stay at the head of the queue. The request holds only names.
     """
     closes, opens, afterwards = (tuple(dict.fromkeys(peers)) for peers in parts_of(queue[0]))
     # A redial closes a link now and opens it in a later step. A deferred close waits for its open.
@@ -92,6 +211,9 @@ def serve(
         opens=[(node, peer) for peer in dials if peer not in down],
         failed_opens=[(node, peer) for peer in dials if peer in down],
     )
-    # What must wait replaces the request at the head, and keeps its deadlines in timed mode.
-    rest = make_request([*map(Open, redials), *map(Close, deferred)])
-    return change, (with_payload(queue[0], rest), *queue[1:]) if any(rest) else queue[1:]
+    return change, with_head(queue, [*map(Open, redials), *map(Close, deferred)])
+
+
+def with_head(queue: Queue, sends: Sequence[Dial]) -> Queue:
+    """Replace the first request by the sends that must wait, which keep its deadlines."""
+    return (with_payload(queue[0], make_request(sends)), *queue[1:]) if sends else queue[1:]

@@ -21,8 +21,8 @@ from roamcheck.nodes.interface import Close, Note, Open
 from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
 from roamcheck.nodes.sends import Raised, ResetTimer, Send
 
-from .channels import payload
-from .dialling import make_request
+from .channels import is_overdue, payload
+from .dialling import make_requests, parts_of, serve
 from .layout import ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
 
@@ -175,7 +175,7 @@ class StepExecution:
                 self.transmit(node, *send)
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
-                self.transmit(node, send.to, send.message)
+                self.transmit(node, send.to, send.message, send.connection)
             elif isinstance(send, Note):
                 require_node(send.to, self.layout.nodes, f"{node} sends {send}")
                 if not self.layout.has_handler(send.to, "noted"):
@@ -204,14 +204,14 @@ class StepExecution:
             require_node(dial.other, self.layout.nodes, f"{node} sends {dial}")
             if isinstance(dial, Close) and dial.connection is not None:
                 self.require_numbered_connections(node, dial)
-        if Close(node) in dials:
+        if any(isinstance(dial, Close) and dial.other == node for dial in dials):
             raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
         if not self.layout.policy.has_dialling:
             raise DiallingDetected  # the checker rebuilds the model with request queues
         # The "wish" slot is the node's queue of link requests.
-        self.append(("wish", node, ""), make_request(dials))
+        self.append(("wish", node, ""), *make_requests(dials, self.layout.connections))
 
-    def transmit(self, node: str, to: str, message: Any) -> None:
+    def transmit(self, node: str, to: str, message: Any, connection: int | None = None) -> None:
         """Put a message on its channel, or return it to the sender if the link is down."""
         if not self.values[node].linked(to):
             self.return_to_sender(node, to, message)
@@ -230,9 +230,9 @@ class StepExecution:
             else:  # a receiver that never replies need not be read by the step
                 self.append(to, ("receive", node, message))
         elif (node, to) in self.layout.slot:  # otherwise the message is lost
-            self.put_on_channel((node, to), message)
+            self.put_on_channel((node, to), message, connection)
 
-    def put_on_channel(self, channel: Channel, message: object) -> None:
+    def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
         self.append(channel, message)
 
     def deliver_synchronous(self) -> Iterator[StepExecution]:
@@ -354,6 +354,25 @@ class StepExecution:
         """Mark the node's end of its link to `other` as up."""
         if node in self.values:
             self.values[node] = self.values[node].with_link(other)
+
+    def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of serving the node's first `Close` and `Open` request."""
+        requests = ("wish", node, "")
+        queue = self.values[requests]
+        # Part 1 of a request lists the peers to open.
+        down = [peer for peer in parts_of(queue[0])[1] if not self.can_reach(node, peer)]
+        change, self.values[requests] = serve(node, queue, self.values[node].links, down)
+        # In timed mode, an overdue request stops time, unless its peer is unreachable.
+        is_urgent = is_overdue(queue[0]) and not change.failed_opens
+        if disabled := self.pending_detection(change):
+            yield disabled
+        else:
+            yield from (after.outcome(is_urgent=is_urgent) for after in self.apply_request(change))
+
+    def failures(self, a: str, b: str) -> Iterator[StepExecution]:
+        """Yield each branch of one disconnect between two nodes; none if their link is down."""
+        if self.is_live(a, b) and self.is_live(b, a):
+            yield from self.apply_change(Change(cuts=[(a, b)]))
 
     def apply_request(self, change: Change) -> Iterator[StepExecution]:
         """As `apply_change`, for the effect of a node's own `Close` and `Open`."""

@@ -30,6 +30,7 @@ Accesses = tuple[list[SlotName], list[SlotName]]  # the slots read, and those ap
 BUDGET = ("left",)
 GROUND = ("ground",)
 ORIGIN = ("origin",)
+LANE = "lane "  # with a number, the tag of a further channel between two nodes
 
 
 @serialized_as("Origin")
@@ -69,6 +70,8 @@ class NodeLayout(ABC):
     objects = NO_OBJECTS
     faults: Sequence[Any] = ()  # see `faults/base.py`
     step_checks: Any = None  # a `StepChecks`, if the model has step properties
+    lanes = 1  # the live TCP connections that two nodes can have; see `faults/tcp.py`
+    connections: float = 1  # as in `Network`
     calls_start = True  # on a node that a change has reset
     # Only an exhaustive check of a network sets these two, to report what it never reached.
     recorder: Recorder | None = None
@@ -97,6 +100,10 @@ class NodeLayout(ABC):
         self.channels = [(n[0], n[1]) for n in names if isinstance(n, tuple) and len(n) == 2]
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
         self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, "fallen")]
+        # By slot, the channel of which it is a further lane.
+        self.further_lanes = {
+            name: channel for channel in self.channels for name in self.lane_slots(channel)[1:]
+        }
         self.can_receive = cache(lambda name: self.has_handler(name, "receive"))
 
     @abstractmethod
@@ -210,6 +217,11 @@ class NodeLayout(ABC):
 
     # ---- links -----------------------------------------------------------------------------------
 
+    def lane_slots(self, channel: Channel) -> list[SlotName]:
+        """Return the slots that hold the messages from one node to another, by lane."""
+        lanes = 1 if channel[0] == channel[1] else self.lanes
+        return [lane_slot(channel, lane) for lane in range(lanes)]
+
     def synchronous_closure(self, *names: str) -> list[str]:
         """Return these nodes and all that they can reach over synchronous links."""
         reached = list(dict.fromkeys(names))
@@ -238,6 +250,10 @@ class NodeLayout(ABC):
         if self.recorder is not None:
             self.recorder.disturbed.add((cause, sender, receiver))
 
+    def on_dropped_dial(self, node: str, peer: str) -> None:
+        """Called when an `Open` over TCP has no effect, because of `Network.connections`."""
+        return
+
     def may_lose(self, sender: str, receiver: str) -> bool:
         """Return whether a loss rate that is injected into a run applies to this channel."""
         return True
@@ -259,6 +275,11 @@ class NodeLayout(ABC):
         return []
 
 
+def lane_slot(channel: Channel, lane: int) -> SlotName:
+    """Return the slot of the messages on the sender's live connection of this rank in age."""
+    return (f"{LANE}{lane}", *channel) if lane else channel
+
+
 def has_tag(name: SlotName, *tags: str) -> bool:
     """Return whether the slot's name is a triple (tag, node, peer) with one of these tags."""
     return len(name) == 3 and not isinstance(name, str) and name[0] in tags
@@ -269,6 +290,8 @@ def nonempty_guard(name: SlotName) -> str:
     match name:
         case (u, v):
             return f"a message from {u} to {v} is in flight"
+        case (tag, u, v) if tag.startswith(LANE):
+            return f"a message from {u} to {v} is in flight on {tag}"
         case ("back", u, v):
             return f"a message from {u} to {v} is waiting to be returned"
     return ""

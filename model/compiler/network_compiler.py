@@ -37,8 +37,7 @@ from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
 
 from .branching import EffectCache
 from .budget import BudgetCost
-from .channels import is_overdue
-from .dialling import Queue, parts_of, serve
+from .dialling import Queue, peers_of
 from .execution import Outcome, StepExecution
 from .faults.registry import FAULTS
 from .hints import ReductionHints
@@ -206,29 +205,14 @@ class NetworkCompiler(NetworkLayout):
         idle = Disabled(f"{node} has a pending Open or Close")
 
         def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
-            if not slots[requests]:
-                yield idle
-                return
-            execution = self.begin_step(slots)
-            queue = slots[requests]
-            # Part 1 of a request lists the peers to open.
-            down = [peer for peer in parts_of(queue[0])[1] if not execution.can_reach(node, peer)]
-            change, execution.values[requests] = serve(node, queue, slots[node].links, down)
-            # In timed mode, an overdue request stops time, unless its peer is unreachable.
-            is_urgent = is_overdue(queue[0]) and not change.failed_opens
-            if disabled := execution.pending_detection(change):
-                yield disabled
-            else:
-                yield from (
-                    after.outcome(is_urgent=is_urgent) for after in execution.apply_request(change)
-                )
+            return self.begin_step(slots).serve_request(node) if slots[requests] else iter([idle])
 
         @cache
         def dynamic_footprint(queue: Queue) -> Footprint | Disabled:
             if not queue:
                 return idle
             # Assume that each link that the first request names may both close and open.
-            links = [(node, peer) for peers in parts_of(queue[0]) for peer in peers]
+            links = [(node, peer) for peer in peers_of(queue[0])]
             reads, appends = self.change_accesses(Change(falls=links, opens=links))
             return self.factory.footprint(([requests, *reads], appends))
 

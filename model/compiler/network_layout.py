@@ -33,7 +33,7 @@ from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.recording import recorded
+from roamcheck.nodes.recording import DIAL_DROPPED, recorded
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.values.identity import (
     attributes,
@@ -96,6 +96,7 @@ class NetworkLayout(NodeLayout):
         self.net = net
         self.guards = NetworkGuards(net)
         self.initial_nodes = validate_network(net)
+        self.connections = net.connections
         self.losses = FaultBudget(net, "losses")
         self.duplicates = FaultBudget(net, "duplicates")
         self.disconnects = FaultBudget(net, "disconnects")
@@ -105,6 +106,7 @@ class NetworkLayout(NodeLayout):
         # For each one-time move, `predecessors` has the index of the move that it must follow.
         self.moves, self.predecessors = flatten_moves(net.moves)
         self.events_seen: set[tuple[str, str]] = set()  # (node, handler), defined or not
+        self.dials_dropped_here: set[tuple[str, str]] = set()  # see `dropped_dials`
         self.may = list(net.may)  # the optional moves
         nodes = dict(self.initial_nodes[0])
         moves = net.all_moves()
@@ -312,6 +314,17 @@ class NetworkLayout(NodeLayout):
         """Record that the node could not reopen a link whose failure one end had not noticed."""
         self.events_seen.add((node_name, WAITING_RECONNECT))
 
+    def on_dropped_dial(self, node: str, peer: str) -> None:
+        self.dials_dropped_here.add((node, peer))
+        self.on_disturbed(DIAL_DROPPED, node, peer)
+
+    def dropped_dials(self) -> list[tuple[str, str]]:
+        """Return each (node, peer) for which `Network.connections` made an `Open` a no-op."""
+        # The recorder also has those of other processes.
+        disturbed = self.recorder.disturbed if self.recorder else ()
+        elsewhere = {(u, v) for cause, u, v in disturbed if cause == DIAL_DROPPED}
+        return sorted(self.dials_dropped_here | elsewhere)
+
     def has_handler(self, name: str, method: str) -> bool:
         """Return whether the node has this handler in at least one initial state."""
         return any(method_of(nodes[name], method) is not None for nodes in self.initial_nodes)
@@ -501,6 +514,7 @@ class NetworkLayout(NodeLayout):
         requests = [name for name in self.names if has_tag(name, "wish")]
         return reads, [
             *self.channels,
+            *self.further_lanes,
             *(("back", *channel) for channel in self.return_channels),
             *requests,
             *self.observers,
@@ -541,8 +555,10 @@ class NetworkLayout(NodeLayout):
         reset = [name for actor in change.forgets for name in (ORIGIN, *self.volatile_slots(actor))]
         reset += [end for end in later if end[0] in change.forgets]
         extra += self.fault_reads("send", *channels)
+        extra += self.fault_reads("handle", *((name, name) for name in involved))
         reads: list[SlotName] = [*involved, *now, *flags, *reset, *extra]
-        return reads, [*channels, *requests, *returns, *self.observers]
+        lanes = [name for channel in channels for name in self.lane_slots(channel)]
+        return reads, [*lanes, *requests, *returns, *self.observers]
 
     def volatile_slots(self, name: str) -> list[SlotName]:
         """Return the queues that a reset clears: link requests and undelivered messages."""
@@ -567,7 +583,7 @@ class NetworkLayout(NodeLayout):
         elif name in self.channels and name in self.policy.set_channels:
             append = partial(append_distinct, append_unordered)
         elif has_tag(name, "wish"):
-            append = enqueue
+            append = partial(enqueue, connections=self.connections)
         for fault in self.faults:
             append = fault.append_function(name, append)
         return append

@@ -141,5 +141,6 @@ class PropertyReads:
         projections: dict[Slot, Projection | None] = dict.fromkeys(nodes, projection)
         if "in_flight" in used:
             ended = [name for name in compiler.fault_slots if has_tag(name, "ended")]
-            projections |= {compiler.slot[name]: None for name in (*ended, *compiler.channels)}
+            queues = (*ended, *compiler.channels, *compiler.further_lanes)
+            projections |= {compiler.slot[name]: None for name in queues}
         return projections

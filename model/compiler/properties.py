@@ -583,6 +583,7 @@ def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
         for ended in values[slot[name]]
     ]
     queues += [(channel, values[slot[channel]]) for channel in compiler.channels]
+    queues += [(channel, values[slot[name]]) for name, channel in compiler.further_lanes.items()]
     # Strip each item's deadlines, and restore the message as it was sent.
     return tuple(
         [

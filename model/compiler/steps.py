@@ -247,7 +247,14 @@ class StepFactory:
                 channel, action, kind, act, accesses=accesses, serves=channel, cost=cost
             )
 
-    def arrive(self, slots: SlotValues, channel: Channel, item: Any) -> Arrival | Disabled:
+    def arrive(
+        self,
+        slots: SlotValues,
+        channel: Channel,
+        item: Any,
+        connection: int | None = None,
+        lane: int = 0,
+    ) -> Arrival | Disabled:
         """Return how an item of a channel arrives, or why it cannot.
 
         Nothing arrives while the link is down and its sender has yet to notice ("fallen"). Each
@@ -256,7 +263,7 @@ class StepFactory:
         if slots.get(("fallen", *channel)):
             self.layout.on_disturbed(LINK_DOWN, *channel)
             return Disabled(f"the link between {channel[0]} and {channel[1]} is up")
-        arrival = Arrival(item)
+        arrival = Arrival(item, connection, lane=lane)
         for fault in self.layout.faults:
             if isinstance(result := fault.arrive(slots, channel, arrival), Disabled):
                 return result
@@ -272,7 +279,7 @@ class StepFactory:
         has it, records the delivered messages.
         """
         u, v = channel
-        message, connection, is_blocked, is_urgent = arrival
+        message, connection, is_blocked, is_urgent, _ = arrival
         branches: Iterable[StepExecution] = [execution]
         if not execution.values[v].up:
             self.layout.on_disturbed(RECEIVER_DOWN, u, v)

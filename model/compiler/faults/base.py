@@ -58,7 +58,8 @@ class Fault(ABC):
         """Return the further slots that a step must read, if the layout has them.
 
         The step may "send" or "deliver" from u to v, "relink" the two, "observe" whether messages
-        from u to v are in flight, or "crash" or restart u (then v is u).
+        from u to v are in flight, "handle" an event of u, or "crash" or restart u. For the last
+        two, v is u.
         """
         return ()
 

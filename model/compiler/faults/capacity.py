@@ -16,6 +16,7 @@ QUEUES = {
     "back": "the messages returning from {1} to {0}",
     "wish": "the link requests of {0}",
     "ended": "the ended connections from {0} to {1}",
+    "ends": "the connections of {0} to {1}",
 }
 
 
@@ -34,6 +35,10 @@ class Capacity(Fault):
             match name:
                 case (u, v):
                     place = f"{u}→{v}"
+                case (_, u, v) if name in self.layout.further_lanes:
+                    place = f"{u}→{v}"
+                case ("ends", _, _) if self.net.connections < ALL:  # that bounds them already
+                    continue
                 case (tag, u, v) if tag in QUEUES:
                     place = QUEUES[tag].format(u, v)
                 case _:

@@ -1,153 +1,121 @@
-"""How TCP connections begin and end within a step.
+"""How TCP connections carry messages and end within a step. `tcp.py` describes the slots.
 
-Two nodes share at most one *live* connection, whose messages are on the ordinary channels. Each
-end may also hold *ended* connections that it has not noticed yet. A node is linked to a peer until
-it notices the end of its newest connection, which is the live one or else the last ended one.
+A node *knows* a connection from `link_up` or `opened` until `link_down`, and the connection is
+*live* until either end closes it or it breaks. The node is linked to a peer while it has an `End`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from itertools import compress, count, product
-from typing import Self
+from itertools import product
+from typing import NamedTuple, Self
 
-from roamcheck.model.compiler.channels import Ended
+from roamcheck.model.compiler.channels import End, Ended
 from roamcheck.model.compiler.dialling import without_close
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import Channel
-from roamcheck.model.interface import Disabled
-from roamcheck.model.network import Change
+from roamcheck.model.compiler.layout import Channel, lane_slot
+from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.nodes.recording import LINK_DOWN
 
+LANES = "live connections between two nodes"  # a key of the branch limits
 
-class TcpExecution(StepExecution):
-    """A step over `transport="tcp"`.
 
-    The slot ("live", u, v) holds u's number for its open connection with v, or None. The slot
-    ("ended", u, v) lists the connections whose end v has not noticed, each with v's number for it
-    and the messages from u that v can still read. Both channels and "ended" slots are thus named
-    sender first.
-    """
+class Connection(NamedTuple):
+    """A live connection, as seen from `node`. A negative number is that of an `Opening`."""
 
-    def connection(self, node: str, other: str) -> int:
-        """Return the node's number for its live connection to `other`, or its last ended one."""
-        live = self.values["live", node, other]
-        return int(self.values["ended", other, node][-1].number if live is None else live)
+    node: str
+    other: str
+    number: int
+    peer_number: int
+
+    def reversed(self) -> Connection:
+        return Connection(self.other, self.node, self.peer_number, self.number)
+
+
+class ConnectionExecution(StepExecution):
+    """The part of a step over `transport="tcp"` that concerns existing connections."""
+
+    # ---- what a node knows -----------------------------------------------------------------------
+
+    def require_lanes(self, count: int = 2) -> None:
+        """Request a rebuild unless two nodes can have this many live connections."""
+        if count > self.layout.lanes:
+            raise BranchLimitExceeded(count, LANES)
+
+    def ends(self, node: str, other: str) -> tuple[End, ...]:
+        """Return the node's ends of its connections to `other`, in the order it learned of them."""
+        if self.layout.lanes > 1:
+            return self.values["ends", node, other]  # type: ignore[no-any-return]
+        # With one lane there is at most one, which the other slots determine.
+        if (number := self.values["live", node, other]) is not None:
+            return (End(number, self.values["live", other, node]),)
+        is_linked = self.values[node].linked(other)
+        return (End(self.values["ended", other, node][-1].number, None),) if is_linked else ()
+
+    def live_ends(self, node: str, other: str) -> list[End]:
+        """Return the ends of the node's live connections, by lane."""
+        return [end for end in self.ends(node, other) if end.peer_number is not None]
+
+    def set_ends(self, node: str, other: str, ends: Iterable[End]) -> None:
+        """Store the node's ends, and what follows from them."""
+        ends = tuple(ends)
+        live = [end.number for end in ends if end.peer_number is not None]
+        self.require_lanes(len(live))
+        self.values["live", node, other] = live[0] if live else None
+        if self.layout.lanes > 1:
+            self.values["ends", node, other] = ends
+        # A step that only ends a connection need not read the node, which stays linked.
+        state = self.values.get(node)
+        if state is not None and state.linked(other) != bool(ends):
+            self.values[node] = state.with_link(other) if ends else state.without_link(other)
+
+    def connections(self, node: str, other: str) -> list[Connection]:
+        """Return the live connections between two nodes, including those that only one knows."""
+        known = [
+            Connection(node, other, end.number, end.peer_number)
+            for end in self.ends(node, other)
+            if end.peer_number is not None
+        ]
+        if self.layout.lanes == 1:
+            return known
+        unknown = [
+            Connection(node, other, end.peer_number, end.number)
+            for end in self.ends(other, node)
+            if end.peer_number is not None and end.peer_number < 0
+        ]
+        return [*known, *unknown]
 
     def is_live(self, node: str, other: str) -> bool:
         return node == other or self.values["live", node, other] is not None
 
+    # ---- messages --------------------------------------------------------------------------------
+
     def has_traffic(self, channel: Channel) -> bool:
         """Return whether a live or ended connection has messages that no partition holds back."""
-        ended = self.values["ended", *channel]
-        has_messages = bool(self.values[channel]) or any(each.messages for each in ended)
-        return has_messages and not self.values.get(("blocked", *channel))
+        queues = [self.values[name] for name in self.layout.lane_slots(channel)]
+        queues += [each.messages for each in self.values["ended", *channel]]
+        return any(queues) and not self.values.get(("blocked", *channel))
 
-    def put_on_channel(self, channel: Channel, message: object) -> None:
-        if self.is_live(*channel):  # a send on an ended connection vanishes
-            super().put_on_channel(channel, message)
-        else:
+    def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
+        lane = self.lane(*channel, connection)
+        if lane is None:  # as on a socket, a send on a connection that has ended vanishes
             self.layout.on_disturbed(LINK_DOWN, *channel)
             self.events.append((channel[0], "discarded", (channel[1], message)))
+        else:
+            self.append(lane_slot(channel, lane), message)
 
-    def pending_detection(
-        self, change: Change, ends: Sequence[Channel] | None = None
-    ) -> Disabled | None:
-        """Connecting waits for the peer to be reachable, not for it to notice old connections."""
-        for node, other, *_ in change.opens:  # `opens` has (dialler, peer, ...)
-            if not self.can_reach(node, other):
-                return Disabled(f"{other} is running, and no partition separates it from {node}")
-        return None
-
-    def link(self, node: str, other: str) -> None:
-        """Open the node's end of a new connection to `other`, and give it a number.
-
-        A node numbers its connections to a peer so that its handlers can tell them apart. The new
-        one gets the lowest number that is not taken by an ended connection which the node has yet
-        to notice.
-        """
-        super().link(node, other)
-        # "ended" is keyed (sender, receiver) and the node reads from it, so `other` comes first.
-        # "live" is keyed by the owner of the number, so `node` comes first.
-        used = {ended.number: ended for ended in self.values["ended", other, node]}
-        # None of them is the newest any more, so their age no longer tells states apart.
-        self.values["ended", other, node] = tuple(used[number] for number in sorted(used))
-        self.values["live", node, other] = next(n for n in count() if n not in used)
-
-    def apply_request(self, change: Change) -> Iterator[StepExecution]:
-        """Apply a node's own `Close` and `Open`. What it sent before closing still arrives."""
-        return self.apply_change(change, is_graceful=True)
-
-    def apply_change(self, change: Change, is_graceful: bool = False) -> Iterator[StepExecution]:
-        """End the change's connections, then open its new ones. Yield each resulting branch.
-
-        A node that leaves gets `link_down` now, and its peer in a later step. Unless `is_graceful`,
-        any prefix of the messages in flight may survive.
-        """
-        # `left` holds (leaving node, peer) pairs. `ending` holds the directions (sender, receiver)
-        # whose receiver will notice the end later; a cut ends both.
-        left = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
-        # `link_down` needs the connection numbers, so read them before `abandon` drops them.
-        numbers = [self.connection(*end) for end in left]
-        ending = [end for end in left if self.is_live(*end)]
-        ending += [end for u, v in change.cuts for end in ((u, v), (v, u))]
-        for end in left:
-            self.abandon(*end)
-        # A pending `Close` in the acceptor's request queue must not hit the new connection.
-        for dialler, acceptor, *_ in change.opens:
-            if (requests := ("wish", acceptor, "")) in self.values:
-                self.values[requests] = without_close(self.values[requests], dialler)
-        for branch in self.end_directions(ending, is_graceful):
-            for (node, other), number in zip(left, numbers, strict=True):
-                branch.call(node, "link_down", other, connection=number)
-            yield from branch.open_and_inject(change, left)
-
-    def crash(self, name: str) -> Iterator[StepExecution]:
-        """End all of a node's connections, then stop it."""
-        peers = [other for other in self.layout.nodes if ("live", name, other) in self.values]
-        # The peers of live connections notice the end later. The node itself loses whatever it
-        # could still have read, from ended connections too.
-        ending = [(name, other) for other in peers if self.is_live(name, other)]
-        for other in peers:
-            self.abandon(name, other)
-            self.values["ended", other, name] = ()
-        for branch in self.end_directions(ending):
-            yield from StepExecution.crash(branch, name)
-
-    def abandon(self, node: str, other: str) -> None:
-        """Make a node drop its newest connection without reading any more from it."""
-        # With no live connection, the newest is the last ended one.
-        if not self.is_live(node, other):
-            self.values["ended", other, node] = self.values["ended", other, node][:-1]
-        # The channel (other, node) holds the messages that the node will now never read.
-        if self.values.get((other, node)):
-            self.layout.on_disturbed(LINK_DOWN, other, node)
-        self.values |= {("live", node, other): None, (other, node): ()}
-        self.values[node] = self.values[node].without_link(other)
-
-    def end_directions(
-        self, channels: Sequence[Channel], is_graceful: bool = False
-    ) -> Iterator[Self]:
-        """End live connections at their receivers. Yield a branch per choice of what survives.
-
-        Each of `channels` is (sender, receiver). Any prefix of its messages may survive, or all of
-        them if `is_graceful`. They move to a new ended connection, which keeps the receiver's
-        number.
-        """
-        contents = [self.values.get(channel, ()) for channel in channels]
-        for channel in compress(channels, contents):
-            self.layout.on_disturbed(LINK_DOWN, *channel)
-        prefixes = [
-            [messages] if is_graceful else [messages[:n] for n in range(len(messages), -1, -1)]
-            for messages in contents
-        ]
-        for survivors in product(*prefixes):
-            branch = self.fork()
-            for (u, v), messages in zip(channels, survivors, strict=True):
-                branch.values["ended", u, v] += (Ended(branch.values["live", v, u], messages),)
-                branch.values |= {("live", v, u): None, (u, v): ()}
-            yield branch
+    def lane(self, node: str, other: str, number: int | None) -> int | None:
+        """Return the lane of the node's connection, by default its newest. None if not live."""
+        if node == other:
+            return 0 if number is None else None
+        if self.layout.lanes == 1:  # a step that sends does not read the peer's slots
+            live = self.values["live", node, other]
+            return 0 if live is not None and number in (None, live) else None
+        if number is None:
+            number = self.ends(node, other)[-1].number
+        numbers = [end.number for end in self.live_ends(node, other)]
+        return numbers.index(number) if number in numbers else None
 
     def take_message(self, channel: Channel, connection: Ended) -> None:
         """Remove the first surviving message of an ended connection."""
@@ -156,11 +124,103 @@ class TcpExecution(StepExecution):
             for each in self.values["ended", *channel]
         )
 
-    def notice(self, node: str, other: str, connection: Ended) -> None:
-        """Call `link_down` for an ended connection, which frees its number."""
+    # ---- ending ----------------------------------------------------------------------------------
+
+    def end_connections(
+        self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
+    ) -> Iterator[Self]:
+        """End live connections. Yield a branch for each choice of the messages that survive.
+
+        Any prefix of each direction may survive, or all of it if `is_graceful`. If the first node
+        of each connection `has_left`, it reads no more. No handler may have run in this step,
+        because the remaining connections change lanes.
+        """
+        directions = []
+        contents = []
+        for connection in ending:
+            sent, received = self.vacate_lanes(connection)
+            directions.append(connection)
+            contents.append(sent)
+            if not has_left:
+                directions.append(connection.reversed())
+                contents.append(received)
+        prefixes = [
+            [messages] if is_graceful else [messages[:n] for n in range(len(messages), -1, -1)]
+            for messages in contents
+        ]
+        for survivors in product(*prefixes):
+            branch = self.fork()
+            for (u, v, _, number), messages in zip(directions, survivors, strict=True):
+                branch.set_ended(u, v, [*branch.values["ended", u, v], Ended(number, messages)])
+            yield branch
+
+    def vacate_lanes(self, connection: Connection) -> list[tuple[object, ...]]:
+        """Mark both ends as ended. Return what the first node, then the other, had in flight."""
+        sides = connection, connection.reversed()
+        # Read both before writing either, since with one lane each is derived from both.
+        all_ends = [self.ends(side.node, side.other) for side in sides]
+        in_flight = []
+        for (node, other, number, _), ends in zip(sides, all_ends, strict=True):
+            numbers = [end.number for end in ends if end.peer_number is not None]
+            names = self.layout.lane_slots((node, other))
+            queues = [self.values.get(name, ()) for name in names]
+            in_flight.append(queues.pop(numbers.index(number)) if number in numbers else ())
+            self.values |= zip(names, [*queues, ()], strict=False)
+            if in_flight[-1]:
+                self.layout.on_disturbed(LINK_DOWN, node, other)
+            marked = (End(number, None) if end.number == number else end for end in ends)
+            self.set_ends(node, other, marked)
+        return in_flight
+
+    def set_ended(self, sender: str, receiver: str, ended: list[Ended]) -> None:
+        """Store the connections whose end the receiver has not noticed."""
+        # Their order would tell states apart. But with one lane, it says which is the newest.
+        if self.layout.lanes > 1:
+            ended = sorted(ended, key=lambda each: each.number)
+        self.values["ended", sender, receiver] = tuple(ended)
+
+    def leave(
+        self, node: str, closing: Sequence[tuple[str, int]], is_graceful: bool
+    ) -> Iterator[Self]:
+        """Make a node drop these (peer, number) without reading any more. Yield each branch."""
+        ending = [
+            connection
+            for other, number in closing
+            for connection in self.connections(node, other)
+            if connection.number == number
+        ]
+        for branch in self.end_connections(ending, has_left=True, is_graceful=is_graceful):
+            for other, number in closing:
+                branch.release(node, other, number)
+            yield branch
+
+    def release(self, node: str, other: str, number: int) -> None:
+        """Free the node's number for a connection that has ended."""
         ended = self.values["ended", other, node]
-        # The node stays linked to `other` until it notices the end of its newest connection.
-        if connection is ended[-1] and not self.is_live(node, other):
-            self.values[node] = self.values[node].without_link(other)
-        self.values["ended", other, node] = tuple(each for each in ended if each is not connection)
+        self.values["ended", other, node] = tuple(each for each in ended if each.number != number)
+        if self.layout.lanes > 1:
+            self.set_ends(node, other, [e for e in self.ends(node, other) if e.number != number])
+            # A pending `Close` must not hit the next connection that gets this number.
+            if (requests := ("wish", node, "")) in self.values:
+                self.values[requests] = without_close(self.values[requests], other, number)
+        # The newest connection is the last ended one, or else the one that the node is closing.
+        elif not self.is_live(node, other) and all(e.number != number for e in ended[:-1]):
+            self.set_ends(node, other, ())
+
+    def notice(self, node: str, other: str, connection: Ended) -> None:
+        """Call `link_down` for an ended connection."""
+        self.release(node, other, connection.number)
         self.call(node, "link_down", other, connection=connection.number)
+
+    def numbers(self, node: str, other: str) -> list[int]:
+        """Return the numbers of the node's live connections, then those of its ended ones."""
+        live = [connection.number for connection in self.connections(node, other)]
+        return [*live, *(each.number for each in self.values["ended", other, node])]
+
+    def crash(self, name: str) -> Iterator[StepExecution]:
+        """End all of a node's connections, then stop it. Its peers notice that later."""
+        peers = [other for other in self.layout.nodes if ("live", name, other) in self.values]
+        closing = [(other, number) for other in peers for number in self.numbers(name, other)]
+        for branch in self.leave(name, closing, is_graceful=False):
+            branch.values |= {("opening", other, name): () for other in peers}
+            yield from StepExecution.crash(branch, name)

@@ -69,12 +69,10 @@ def cut_outcomes(
     layout: NetworkLayout, a: str, b: str, slots: SlotValues
 ) -> Iterator[Outcome | Disabled]:
     """Yield the outcomes of a failure of the link between two nodes."""
-    execution = layout.begin_step(slots)
-    if not (execution.is_live(a, b) and execution.is_live(b, a)):
-        yield Disabled(f"the link between {a} and {b} is up")
+    outcomes = [after.outcome() for after in layout.begin_step(slots).failures(a, b)]
+    yield from outcomes or [Disabled(f"the link between {a} and {b} is up")]
+    if not outcomes:
         return
-    outcomes = [after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)]))]
-    yield from outcomes
     # If both ends notice in this step, a monitor or a synchronous receiver can tell which is first.
     if layout.net.world == "ideal" and (layout.observers or layout.policy.synchronous):
         known = {*map(effect_key, outcomes)}

@@ -1,36 +1,68 @@
-"""`transport="tcp"`: the slots and steps of overlapping connections. See `connections.py`."""
+"""`transport="tcp"`: the slots and steps of connections.
+
+Each live connection has its own pair of channels. A model begins with one *lane*: room for one live
+connection between two nodes. A search that needs more rebuilds it (the branch limit `LANES`).
+
+    slot                 holds
+    (u, v)               lane 0: the messages on u's oldest live connection to v
+    ("live", u, v)       u's number for that connection, or None
+    ("ended", u, v)      an `Ended` for each connection whose end v has not noticed: v's number for
+                         it, and the messages from u that v can still read
+    only with several lanes:
+    ("lane k", u, v)     the messages on u's k-th oldest live connection to v
+    ("ends", u, v)       an `End` for each connection that u knows, oldest first: u's number, and
+                         v's number while it is live. The live ones occupy the lanes in this order
+    ("opening", u, v)    an `Opening` for each connection of which v has yet to learn. Until then,
+                         v's number for it is negative, in "ends" and in "ended"
+
+A connection is older if the *sender* learned of it earlier, so its two directions can be in
+different lanes. When it ends, the newer ones move down. That order is part of the state anyway,
+since a send uses the newest connection, so lanes never tell two states apart.
+
+    step                                 does
+    deliver(from, to)                    delivers from lane 0
+    deliver(from, to, lane)              delivers from a further lane
+    deliver ended(from, to, connection)  delivers from an ended connection, by the receiver's number
+    notice(node, of, connection)         calls `link_down`
+    relink(node)                         serves a request. If its dial races with another connection
+                                         (see `dials.py`), way 1 tells both ends, way 2 only the
+                                         dialler, and way 3 only the acceptor
+    learn(node, of)                      tells the other end: `opened` or `link_up`; a way for each
+    disconnect(a, b)                     ends one connection; its ways choose which
+    connection timeout(a, b)             ends all of them
+
+In a step's events, "connection" precedes a handler call with the node's number.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
+from typing import Any
 
-from roamcheck.model.compiler.channels import Arrival, Ended
+from roamcheck.model.compiler.channels import Arrival, End, Ended, is_overdue, payload
+from roamcheck.model.compiler.dialling import Request, is_repeat, sends_of
 from roamcheck.model.compiler.execution import Outcome
-from roamcheck.model.compiler.layout import Channel, SlotName
+from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slot
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import BranchLimitExceeded, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
-from roamcheck.model.network import Network
+from roamcheck.model.network import ALL, Change, Network
+from roamcheck.nodes.interface import Close
 
-from .base import Fault
-from .connections import TcpExecution
-from .disconnects import cut_accesses, cut_outcomes
+from .base import Append, Fault
+from .connections import LANES
+from .dials import TcpExecution
+from .disconnects import cut_accesses
 
 CONNECTIONS = "connections between two nodes"  # a key of the branch limits
 
 
 class Tcp(Fault):
-    """The slots and steps of TCP connections, of which two nodes can have several at a time.
-
-    The slot ("live", u, v) holds u's number for its open connection with v, or None. The slot
-    ("ended", u, v) lists the connections whose end v has not noticed, with the messages from u that
-    v can still read.
-    """
-
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
         layout.execution_class = TcpExecution
+        layout.lanes = layout.branch_limits.get(LANES, 1)
         # Each pair of nodes that can ever be connected: once in `links`, both ways below.
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
@@ -51,36 +83,77 @@ class Tcp(Fault):
             # An initial link is connection number 0.
             slots["live", u, v] = 0 if v in self.layout.links[u] else None
             slots["ended", u, v] = ()
+        for u, v in self.directions if self.layout.lanes > 1 else ():
+            # An initial link counts as dialled by both.
+            initial = End(0, 0, is_counted=1 < self.net.connections < ALL)
+            slots["ends", u, v] = (initial,) if v in self.layout.links[u] else ()
+            slots["opening", u, v] = ()
+            if self.layout.has_handler(v, "receive"):
+                slots |= dict.fromkeys(self.layout.lane_slots((u, v))[1:], ())
         return slots
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the connection slots that a step must read to act on the direction from u to v.
 
-        A send needs the sender's connection, and a delivery the receiver's. To "observe" is to test
-        for messages in flight. To "relink" is to open or close, which can also cancel u's pending
-        requests ("wish").
+        A send needs the sender's connection, and a delivery the receiver's number. To "observe" is
+        to test for messages in flight. To "relink" is to open or close, which can also rewrite u's
+        pending requests ("wish"), and waits for the answers to its earlier dials.
         """
+        peers = self.layout.possible_peers[u]
         match purpose:
+            case "handle":
+                return [("ends", u, peer) for peer in peers]
             case "send":
                 return [("live", u, v)]
             case "deliver":
-                return [("live", v, u)]
+                return [("live", v, u), ("ends", u, v)]
             case "observe":
-                return [("ended", u, v), ("blocked", u, v)]
+                return [("ended", u, v), ("blocked", u, v), *self.layout.lane_slots((u, v))[1:]]
             case "relink":
-                return [*direction_slots(u, v), ("wish", u, "")]
-        # A crash or restart of u touches all of its connections.
-        return [name for end in self.directions if u in end for name in direction_slots(*end)]
+                openings = [("opening", peer, u) for peer in peers]
+                return [*self.direction_slots(u, v), ("wish", u, ""), *openings]
+        # A crash or restart of u touches all of its connections, and so its peers' ends.
+        ends = [end for end in self.directions if u in end]
+        return [name for end in ends for name in self.direction_slots(*end)]
+
+    def direction_slots(self, u: str, v: str) -> list[SlotName]:
+        """Return all slots of the direction from u to v."""
+        tagged = [(tag, u, v) for tag in ("live", "ended", "ends", "opening")]
+        return [*self.layout.lane_slots((u, v)), *tagged]
+
+    def append_function(self, name: SlotName, inner: Append) -> Append:
+        """Make a queue of link requests report the dials that it drops as repeats."""
+        if not has_tag(name, "wish"):
+            return inner
+
+        def append(queue: Any, requests: tuple[Request, ...]) -> Value:
+            for request in requests:
+                if is_repeat(queue, request, self.net.connections):
+                    for send in sends_of(request):
+                        if not isinstance(send, Close):
+                            self.layout.on_dropped_dial(name[1], send.other)
+                queue = inner(queue, (request,))
+            return queue  # type: ignore[no-any-return]
+
+        return append
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
         """Hold back a message that a partition blocks, or add the receiver's connection number."""
         u, v = channel
         if arrival.is_blocked:  # TCP retransmits, so the message is held
             return Disabled(f"no partition blocks {u}→{v}")
-        return arrival._replace(connection=slots.get(("live", v, u)))
+        if arrival.connection is not None:  # it has ended
+            return arrival
+        if ("ends", u, v) not in slots:
+            return arrival._replace(connection=slots.get(("live", v, u)))
+        numbers = [end.peer_number for end in slots["ends", u, v] if end.peer_number is not None]
+        # A timed step is also evaluated on slot values that belong to no state.
+        if arrival.lane >= len(numbers) or numbers[arrival.lane] < 0:
+            return Disabled(f"{v} has learned of its connection to {u}")
+        return arrival._replace(connection=numbers[arrival.lane])
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield the steps of ended connections, and a timeout per link that can be partitioned."""
+        """Yield the steps that the module's table lists, unless other links have them too."""
         for channel in self.directions:
             for number in range(self.limit):
                 yield from self.ended_steps(factory, channel, number)
@@ -93,14 +166,66 @@ class Tcp(Fault):
                     partial(self.time_out, a, b),
                     cut_accesses(self.layout, a, b),
                 )
+        for channel in self.directions if self.layout.lanes > 1 else ():
+            yield from self.learn_steps(factory, channel)
+            for lane in range(1, self.layout.lanes) if channel in self.layout.slot else ():
+                yield from self.lane_steps(factory, channel, lane)
 
     def time_out(
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
-        """End the connection between two nodes if a partition blocks either direction."""
-        if slots.get(("blocked", a, b)) or slots.get(("blocked", b, a)):
-            return cut_outcomes(self.layout, a, b, slots)
-        return iter([Disabled(f"a partition separates {a} and {b}")])
+        """End all connections between two nodes if a partition blocks either direction."""
+        execution = TcpExecution(self.layout, slots)
+        if not slots.get(("blocked", a, b)) and not slots.get(("blocked", b, a)):
+            yield Disabled(f"a partition separates {a} and {b}")
+        elif not execution.connections(a, b):
+            yield Disabled(f"the link between {a} and {b} is up")
+        else:
+            yield from (after.outcome() for after in execution.apply_change(Change(cuts=[(a, b)])))
+
+    def lane_steps(self, factory: StepFactory, channel: Channel, lane: int) -> Iterator[Step]:
+        """Yield the steps that deliver the first message of a further lane."""
+        u, v = channel
+
+        def deliver(slots: SlotValues, item: Any) -> Iterable[Outcome | Disabled]:
+            if isinstance(arrival := factory.arrive(slots, channel, item, lane=lane), Disabled):
+                return [arrival]
+            return factory.receive(TcpExecution(self.layout, slots), channel, arrival)
+
+        reads, appends = self.layout.handler_accesses(v)
+        accesses = [*reads, *self.layout.fault_reads("deliver", channel)], appends
+        queue = lane_slot(channel, lane)
+        arguments = (("from", u), ("to", v), ("lane", str(lane)))
+        return factory.make_steps(
+            "deliver", arguments, StepKind.PROTOCOL, deliver, accesses, takes=queue, serves=queue
+        )
+
+    def learn_steps(self, factory: StepFactory, channel: Channel) -> Iterator[Step]:
+        """Yield the steps in which a node learns of a connection. `channel` is (peer, node)."""
+        u, v = channel
+        queue = ("opening", *channel)
+        idle = Disabled(f"{v} has yet to learn of a connection to {u}")
+
+        def learn(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
+            if not slots[queue]:
+                yield idle
+            for item in slots[queue]:
+                execution = TcpExecution(self.layout, slots)
+                execution.values[queue] = tuple(each for each in slots[queue] if each is not item)
+                execution.learn(v, u, payload(item))
+                yield execution.outcome(payload(item).number, is_overdue(item))
+
+        reads, appends = self.layout.handler_accesses(v)
+        reads += [*self.direction_slots(u, v), *self.direction_slots(v, u), ("wish", v, "")]
+        accesses = reads, appends
+        arguments = (("node", v), ("of", u))
+        steps = factory.make_steps(
+            "learn", arguments, StepKind.PROTOCOL, learn, accesses, serves=queue
+        )
+        footprint = factory.footprint(accesses)
+        return factory.with_dynamic_footprint(
+            steps, queue, lambda openings: footprint if openings else idle
+        )
 
     def ended_steps(self, factory: StepFactory, channel: Channel, number: int) -> Iterator[Step]:
         """Yield the steps in which a node reads an ended connection, and then notices its end.
@@ -122,12 +247,14 @@ class Tcp(Fault):
         def deliver(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
             if (ended := find(slots[queue])) is None or not ended.messages:
                 yield Disabled(f"a message from {u} remains on {v}'s ended connection {number}")
-            elif isinstance(arrival := factory.arrive(slots, channel, ended.messages[0]), Disabled):
+                return
+            arrival = factory.arrive(slots, channel, ended.messages[0], connection=number)
+            if isinstance(arrival, Disabled):
                 yield arrival
             else:
                 execution = TcpExecution(self.layout, slots)
                 execution.take_message(channel, ended)
-                yield from factory.receive(execution, channel, arrival._replace(connection=number))
+                yield from factory.receive(execution, channel, arrival)
 
         def notice(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
             if (ended := find(slots[queue])) is None:
@@ -140,6 +267,8 @@ class Tcp(Fault):
                 yield execution.outcome()
 
         reads, appends = self.layout.handler_accesses(v)
+        if self.layout.lanes > 1:  # noticing an end cancels a pending `Close`
+            reads.append(("wish", v, ""))
         accesses = [queue, *reads, *self.layout.fault_reads("deliver", channel)], appends
         label = ("connection", str(number))
         kind = StepKind.PROTOCOL
@@ -156,8 +285,3 @@ class Tcp(Fault):
         return factory.with_dynamic_footprint(
             steps, queue, lambda connections: footprint if find(connections) else absent
         )
-
-
-def direction_slots(u: str, v: str) -> list[SlotName]:
-    """Return the channel from u to v, and the slots of its live and ended connections."""
-    return [(u, v), ("live", u, v), ("ended", u, v)]

@@ -106,8 +106,8 @@ class Time(Fault):
         """The slots that age: nodes with timers, channels, link requests and ended connections."""
         layout = self.layout
         nodes = [name for name in layout.nodes if layout.has_handler(name, "timers")]
-        queues = [name for name in layout.names if has_tag(name, "wish", "ended")]
-        return [*nodes, *layout.channels, *queues]
+        queues = [name for name in layout.names if has_tag(name, "wish", "ended", "opening")]
+        return [*nodes, *layout.channels, *layout.further_lanes, *queues]
 
     # ---- starting and ageing counters ------------------------------------------------------------
 
@@ -120,8 +120,8 @@ class Time(Fault):
         """
         if name not in self.timed_slots:
             return inner
-        is_channel = name in self.layout.channels
-        earliest = self.latency[0] if is_channel and name[0] != name[1] else 0
+        is_channel = name in self.layout.channels or name in self.layout.further_lanes
+        earliest = self.latency[0] if is_channel and name[-2] != name[-1] else 0
 
         def append(value: Any, items: tuple[Any, ...]) -> Value:
             if items[0] is TICK:  # an unordered channel must be sorted again

@@ -98,7 +98,8 @@ def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any])
     """
     node, event, _ = execution.events[0]
     if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue
-        return is_same(enqueue(execution.source[name], items), execution.source[name])
+        queue = execution.source[name]
+        return is_same(enqueue(queue, items, execution.layout.connections), queue)
     return not items
 
 

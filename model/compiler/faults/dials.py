@@ -1,0 +1,316 @@
+"""How TCP connections begin, and how a node's requests are served. `tcp.py` describes the slots.
+
+Both ends learn of a connection in one step, unless it *races* with another between the same nodes:
+one that is live, being opened, or requested. Then either end may also learn of it first. So two
+nodes that dial each other can see their two connections in opposite orders, and a model without
+parallel connections has no states for half-open ones.
+
+A node gets the answers to its dials in their order, because its next request waits for the answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import chain, count
+from typing import Any, Self
+
+from roamcheck.model.compiler.channels import End, Opening, is_overdue, payload, with_payload
+from roamcheck.model.compiler.dialling import (
+    Crossing,
+    Dial,
+    Queue,
+    parts_of,
+    sends_of,
+    with_answered_dial,
+    with_crossings,
+    with_head,
+    with_numbered_close,
+    without_close,
+)
+from roamcheck.model.compiler.execution import Outcome, StepExecution
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.interface import Disabled
+from roamcheck.model.network import ALL, Change
+from roamcheck.nodes.sends import Close, Open, Send
+
+from .connections import ConnectionExecution
+
+
+class TcpExecution(ConnectionExecution):
+    """A step over `transport="tcp"`."""
+
+    # ---- requests --------------------------------------------------------------------------------
+
+    def require_numbered_connections(self, node: str, send: Send | Close) -> None:
+        return
+
+    def requests(self, node: str) -> Queue:
+        return self.values.get(("wish", node, ""), ())  # type: ignore[no-any-return]
+
+    def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
+        """Queue a handler's requests. Among several connections, `Close` means today's newest."""
+        numbered: list[Open | Close] = []
+        for dial in dials:
+            ends = self.values.get(("ends", node, dial.other), ())
+            is_open_ended = dial == Close(dial.other) and Open(dial.other) not in numbered
+            numbered.append(
+                Close(dial.other, ends[-1].number) if is_open_ended and len(ends) > 1 else dial
+            )
+        super().request_links(node, numbered)
+
+    def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of serving the node's first request."""
+        if waiting := self.unanswered_dial(node):
+            yield waiting
+        elif self.is_simple(node):
+            closes, opens, _ = parts_of(self.requests(node)[0])
+            for index, peer in enumerate(opens):
+                is_no_op = self.values[node].linked(peer) and peer not in closes
+                if peer != node and (is_no_op or peer in opens[:index]):
+                    self.layout.on_dropped_dial(node, peer)
+            yield from super().serve_request(node)
+        else:
+            self.require_lanes()
+            yield from self.serve_first_dial(node)
+
+    def unanswered_dial(self, node: str) -> Disabled | None:
+        """Return Disabled if the peer of one of the node's dials has accepted it unnoticed."""
+        for peer in self.layout.nodes if self.layout.lanes > 1 else ():
+            if any(payload(each).is_dialler for each in self.openings(peer, node)):
+                return Disabled(f"{node} has learned of the connection that it dialled to {peer}")
+        return None
+
+    def openings(self, other: str, node: str) -> tuple[Any, ...]:
+        """Return the connections to `other` of which the node has yet to learn."""
+        return self.values.get(("opening", other, node), ())  # type: ignore[no-any-return]
+
+    def is_simple(self, node: str) -> bool:
+        """Return whether the node's first request means what it would with one link per peer."""
+        request = self.requests(node)[0]
+        if not all(isinstance(entry, str) for entry in chain(*parts_of(request))):
+            return False
+        closes, opens, _ = parts_of(request)
+        for peer in {*opens} - {node}:
+            if not self.values[node].linked(peer):
+                if self.races(node, peer):
+                    return False
+            elif self.layout.connections > 1 and peer not in closes:
+                return False
+        return True
+
+    def serve_first_dial(self, node: str) -> Iterator[Outcome]:
+        """Serve the node's first request up to its first dial. The rest stays at the head."""
+        request = self.requests(node)[0]
+        sends = sends_of(request)
+        closes = sends[: len(parts_of(request)[0])]
+        closing = self.named_connections(node, closes)
+        dial = sends[len(closes)] if len(closes) < len(sends) else None
+        # A redial closes now, and opens in a later step.
+        if dial is not None and dial.other in dict(closing):
+            dial = None
+        self.values["wish", node, ""] = with_head(self.requests(node), sends[len(closes) :])
+        is_urgent = is_overdue(request)
+        for branch in self.close(node, closing, is_graceful=True):
+            if dial is None:
+                yield branch.outcome(is_urgent=is_urgent)
+            else:
+                yield from branch.serve_dial(node, dial, closing[0][0] if closing else None)
+
+    def serve_dial(self, node: str, dial: Dial, instead_of: str | None) -> Iterator[Outcome]:
+        """Serve the dial with which the node's first request now begins."""
+        peer = dial.other
+        is_dropped = self.is_dropped(node, dial)
+        queue = self.requests(node)
+        if not is_dropped:  # the node may learn of other connections before this one
+            queue = with_crossings(queue, peer, is_linked=False)
+        request = queue[0]
+        self.values["wish", node, ""] = with_head(queue, sends_of(request)[1:])
+        is_urgent = is_overdue(request)
+        if is_dropped:
+            if peer != node:
+                self.layout.on_dropped_dial(node, peer)
+            yield self.outcome(is_urgent=is_urgent)
+        elif self.can_reach(node, peer):
+            for branch in self.connect(node, peer, instead_of, request):
+                yield branch.outcome(is_urgent=is_urgent)
+        else:  # a dial that fails may take any time
+            self.call(node, "open_failed", peer)
+            yield self.outcome()
+
+    def is_dropped(self, node: str, dial: Dial) -> bool:
+        """Return whether a dial has no effect."""
+        limit = self.layout.connections
+        if dial.other == node:
+            return True
+        if limit == 1 and isinstance(dial, Open) and self.values[node].linked(dial.other):
+            return True
+        return sum(end.is_counted for end in self.ends(node, dial.other)) >= limit
+
+    def named_connections(self, node: str, closes: Sequence[Any]) -> list[tuple[str, int]]:
+        """Return (peer, number) for each connection that the node knows, and a `Close` names."""
+        named = []
+        for close in closes:
+            if close.connection is None:
+                named += [(close.other, end.number) for end in self.ends(node, close.other)[-1:]]
+            elif close.connection >= 0 and close.connection in self.numbers(node, close.other):
+                named.append((close.other, close.connection))
+        return [*dict.fromkeys(named)]
+
+    # ---- opening ---------------------------------------------------------------------------------
+
+    def races(self, node: str, peer: str) -> bool:
+        """Return whether a dial that the node makes now meets another connection to that peer."""
+        if self.connections(node, peer) or self.openings(node, peer) or self.openings(peer, node):
+            return True
+        is_linked = self.values[peer].linked(node) and self.layout.connections == 1
+        if Crossing(node) in pending_sends(with_crossings(self.requests(peer), node, is_linked)):
+            return True
+        own = pending_sends(self.requests(node))
+        dials = sum(send in (Open(peer), Crossing(peer)) for send in own)
+        return self.layout.connections > 1 and dials > 1
+
+    def connect(
+        self, node: str, peer: str, instead_of: str | None, request: Any = None
+    ) -> Iterator[Self]:
+        """Open a connection that `node` has dialled. Yield a branch for who learns of it now.
+
+        `request` is the one that `serve_dial` has taken, if any. Its deadline also applies to the
+        end that learns later.
+        """
+        is_racing = request is not None or self.races(node, peer)
+        if is_racing:
+            self.require_lanes()
+        dialler = Opening(self.provisional_number(node, peer), True, instead_of)
+        acceptor = Opening(self.provisional_number(peer, node), False)
+        sides = [(peer, node, acceptor), (node, peer, dialler)]
+        both = self.fork() if is_racing else self
+        numbers = [both.free_number(u, v) for u, v, _ in sides]
+        for (u, v, opening), number, peer_number in zip(sides, numbers, numbers[::-1], strict=True):
+            both.add_end(u, v, End(number, peer_number), opening, is_racing)
+        for (u, v, opening), number in zip(sides, numbers, strict=True):
+            both.announce(u, v, number, opening)
+        yield both
+        for (u, v, first), (_, _, later) in (sides[::-1], sides) if is_racing else ():
+            branch = self.fork()
+            number = branch.free_number(u, v)
+            branch.add_end(u, v, End(number, later.number), first, is_racing)
+            if request is None:
+                branch.append(("opening", u, v), later)
+            else:
+                branch.values["opening", u, v] += (with_payload(request, later),)
+            branch.announce(u, v, number, first)
+            yield branch
+
+    def learn(self, node: str, other: str, opening: Opening) -> None:
+        """Tell a node of a connection that its peer already knows, or has even ended."""
+        number = self.free_number(node, other)
+        peer_number = None
+        peer_ends = [*self.ends(other, node)]
+        for index, end in enumerate(peer_ends):
+            if end.peer_number == opening.number:
+                peer_number = end.number
+                peer_ends[index] = replace(end, peer_number=number)
+        self.set_ends(other, node, peer_ends)
+        ended = [
+            replace(each, number=number) if each.number == opening.number else each
+            for each in self.values["ended", other, node]
+        ]
+        self.set_ended(other, node, ended)
+        self.add_end(node, other, End(number, peer_number), opening, is_racing=True)
+        self.announce(node, other, number, opening)
+
+    def free_number(self, node: str, other: str) -> int:
+        """Return the lowest number that the node is not using for a connection to `other`."""
+        used = self.numbers(node, other)
+        return next(number for number in count() if number not in used)
+
+    def provisional_number(self, node: str, other: str) -> int:
+        """Return a negative number for a connection of which the node will learn later."""
+        used = [payload(each).number for each in self.openings(other, node)]
+        return next(number for number in count(-1, -1) if number not in used)
+
+    def add_end(self, node: str, other: str, end: End, opening: Opening, is_racing: bool) -> None:
+        """Give the node its newest connection. Its pending requests keep their meaning."""
+        ends = self.ends(node, other)
+        if queue := self.requests(node):
+            if is_racing:
+                queue = with_crossings(queue, other, is_linked=bool(ends))
+            if opening.is_dialler:
+                queue = with_answered_dial(queue, other, end.number)
+            if ends and ends[-1].peer_number is not None:
+                queue = with_numbered_close(queue, other, ends[-1].number)
+            elif ends or not opening.is_dialler:  # what it meant to close has ended
+                queue = without_close(queue, other)
+            self.values["wish", node, ""] = queue
+        # Where the count cannot matter, it would only tell states apart.
+        limit = self.layout.connections
+        if opening.is_dialler and end.peer_number is not None and limit < ALL:
+            end = replace(end, is_counted=is_racing or limit > 1)
+        # A reconnect supersedes the ended connections, whose age then no longer tells states apart.
+        ended = sorted(self.values["ended", other, node], key=lambda each: each.number)
+        self.values["ended", other, node] = tuple(ended)
+        self.set_ends(node, other, [*(ends if self.is_live(node, other) else ()), end])
+
+    def announce(self, node: str, other: str, number: int, opening: Opening) -> None:
+        if opening.is_dialler:
+            self.call(node, "opened", other, opening.instead_of, connection=number)
+        else:
+            self.call(node, "link_up", other, connection=number)
+
+    # ---- changes ---------------------------------------------------------------------------------
+
+    def close(
+        self, node: str, closing: Sequence[tuple[str, int]], is_graceful: bool
+    ) -> Iterator[Self]:
+        """As `leave`, and call `link_down`. The peers notice later."""
+        for branch in self.leave(node, closing, is_graceful):
+            for other, number in closing:
+                branch.call(node, "link_down", other, connection=number)
+            yield branch
+
+    def failures(self, a: str, b: str) -> Iterator[StepExecution]:
+        for connection in self.connections(a, b):
+            yield from self.fork().end_connections([connection], has_left=False)
+
+    def pending_detection(
+        self, change: Change, ends: Sequence[Channel] | None = None
+    ) -> Disabled | None:
+        """Connecting waits for the peer to be reachable, not for it to notice old connections."""
+        for node, other, *_ in change.opens:  # `opens` has (dialler, peer, ...)
+            if not self.can_reach(node, other):
+                return Disabled(f"{other} is running, and no partition separates it from {node}")
+            if waiting := self.unanswered_dial(node):
+                return waiting
+        return None
+
+    def apply_request(self, change: Change) -> Iterator[StepExecution]:
+        """Apply a node's own `Close` and `Open`. What it sent before closing still arrives."""
+        return self.apply_change(change, is_requested=True)
+
+    def apply_change(self, change: Change, is_requested: bool = False) -> Iterator[StepExecution]:
+        """End the change's connections, then open its new ones. Yield each resulting branch.
+
+        A node's request closes its newest connection to a peer, and a move all that it knows.
+        """
+        # All `falls` have the same first node.
+        node = change.falls[0][0] if change.falls else ""
+        closing = [
+            (other, end.number)
+            for _, other in change.falls
+            for end in self.ends(node, other)[-1 if is_requested else 0 :]
+        ]
+        cut = [connection for a, b in change.cuts for connection in self.connections(a, b)]
+        branches = [*self.end_connections(cut, has_left=False)] if cut else [self]
+        if closing:
+            branches = [b for each in branches for b in each.close(node, closing, is_requested)]
+        instead_of = closing[0][0] if closing else None
+        for dialler, peer in change.opens:
+            branches = [b for each in branches for b in each.connect(dialler, peer, instead_of)]
+        rest = replace(change, opens=()) if change.opens else change
+        for branch in branches:
+            yield from branch.open_and_inject(rest, ())
+
+
+def pending_sends(queue: Queue) -> list[Dial]:
+    return [send for request in queue for send in sends_of(request)]

@@ -11,7 +11,7 @@ from roamcheck.checker.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_
 from roamcheck.checker.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import Ended, Timed
-from roamcheck.model.compiler.dialling import Request
+from roamcheck.model.compiler.dialling import Request, peer_of
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model
@@ -58,6 +58,8 @@ def fault_headline(step: TraceStep) -> str | None:
             name = step.names_before.name(node, peer, int(number))
             aside = step.names_before.aside(node, peer, int(number))
             return f"{node} detects that its connection {name} to {peer} has ended{aside}"
+        case "learn", {"node": node, "of": peer}:
+            return f"{node} learns of a connection to {peer}"
         case "relink", {"node": node}:
             # The node's requests to open or close links take effect. Each handler call in `events`
             # is (node, handler, arguments), and its first argument is the peer.
@@ -145,7 +147,7 @@ def request_changes(slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
 
     def show(request: Request) -> str:
         verbs = zip(("Close", "Open", "Close"), request, strict=False)
-        return ", ".join(f"{verb}({peer})" for verb, peers in verbs for peer in peers)
+        return ", ".join(f"{verb}({peer_of(entry)})" for verb, group in verbs for entry in group)
 
     for stored, shown in zip(diff_multiset(old, new), diff_multiset(old, new, show), strict=True):
         yield SlotChange(slot, stored, shown)

@@ -247,10 +247,10 @@ class TcpExecution(ConnectionExecution):
         limit = self.layout.connections
         if opening.is_dialler and end.peer_number is not None and limit < ALL:
             end = replace(end, is_counted=is_racing or limit > 1)
-        # A reconnect supersedes the ended connections, whose age then no longer tells states apart.
+        # A plain reconnect supersedes the ended connections. Their age must not tell states apart.
         ended = sorted(self.values["ended", other, node], key=lambda each: each.number)
         self.values["ended", other, node] = tuple(ended)
-        self.set_ends(node, other, [*(ends if self.is_live(node, other) else ()), end])
+        self.set_ends(node, other, [*ends, end] if is_racing else [end])
 
     def announce(self, node: str, other: str, number: int, opening: Opening) -> None:
         if opening.is_dialler:

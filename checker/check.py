@@ -188,7 +188,7 @@ class Check:
                     self.announcer.add(EarlyViolation(name, trace, result.stats.states))
         elif self.earlier is None:
             # If the next search takes long, tell the user once that an exception is already known.
-            self.progress = with_note(self.progress, lambda _: PAST_FAILURE)
+            self.progress = with_note(self.progress, PAST_FAILURE)
         self.earlier = result
         raise ExcludeFailure(error)
 

@@ -85,7 +85,7 @@ class Diagnostician:
         """Return a progress callback that also logs the diagnosis if the search takes long."""
         if not isinstance(self.builder.system, NetworkSystem):
             return observe
-        return with_note(observe, self.note, self.outlook)
+        return with_note(observe, self.outlook(), self.note)
 
     def outlook(self) -> str:
         limit = self.state_limit()
@@ -153,13 +153,13 @@ class Diagnostician:
 
 def with_note(
     observe: Callable[[Progress], None] | None,
-    note: Callable[[Progress, float], str],
-    outlook: Callable[[], str],
+    outlook: str,
+    explain: Callable[[Progress, float], str] | None = None,
 ) -> Callable[[Progress], None]:
     """Return a progress callback that also logs a note once, if the search takes long.
 
-    `note` gets the CPU seconds that it may take. If its first attempt needs more, `outlook` is
-    logged for the time being.
+    `explain` gives a longer note than `outlook`, and gets the CPU seconds that it may take. If its
+    first attempt needs more, `outlook` is logged for the time being.
     """
     due = monotonic() + SECONDS_BEFORE_NOTE
     began = process_time()
@@ -168,11 +168,12 @@ def with_note(
     def attempt(progress: Progress, used: float) -> float:
         """Log what is known, and return when to try again."""
         try:
-            LOG.warning("note: still searching: %s", note(progress, NOTE_SHARE * used))
+            note = outlook if explain is None else explain(progress, NOTE_SHARE * used)
         except OutOfTime:
             if not next_attempt:
-                LOG.warning("note: still searching: %s", outlook())
+                LOG.warning("note: still searching: %s", outlook)
             return RETRY_GROWTH * (process_time() - began)
+        LOG.warning("note: still searching: %s", note)
         return inf
 
     def callback(progress: Progress) -> None:

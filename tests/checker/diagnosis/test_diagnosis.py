@@ -333,7 +333,7 @@ def test_a_note_that_runs_out_of_time_is_repeated_with_more(monkeypatch, caplog)
 
     monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(run, "process_time", lambda: clock.seconds)
-    callback = run.with_note(None, note, lambda: "outlook")
+    callback = run.with_note(None, "outlook", note)
     with caplog.at_level(logging.WARNING, "roamcheck"):
         for seconds in range(10, 1_000, 10):
             clock.seconds = seconds

@@ -511,7 +511,7 @@ class NetworkLayout(NodeLayout):
         """Return the accesses of a step that may touch any node or link."""
         # A step writes back what it reads, so reading the budget would undo the step's own cost.
         reads = [name for name in self.names if name != BUDGET]
-        requests = [name for name in self.names if has_tag(name, "wish")]
+        requests = [name for name in self.names if has_tag(name, "wish", "opening")]
         return reads, [
             *self.channels,
             *self.further_lanes,
@@ -558,7 +558,9 @@ class NetworkLayout(NodeLayout):
         extra += self.fault_reads("handle", *((name, name) for name in involved))
         reads: list[SlotName] = [*involved, *now, *flags, *reset, *extra]
         lanes = [name for channel in channels for name in self.lane_slots(channel)]
-        return reads, [*lanes, *requests, *returns, *self.observers]
+        # One end of a TCP connection may learn of it later.
+        openings = [("opening", *end) for u, v, *_ in change.opens for end in ((u, v), (v, u))]
+        return reads, [*lanes, *openings, *requests, *returns, *self.observers]
 
     def volatile_slots(self, name: str) -> list[SlotName]:
         """Return the queues that a reset clears: link requests and undelivered messages."""

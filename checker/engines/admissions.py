@@ -13,16 +13,22 @@ class Admissions:
     """Reports each input of an awaited step once."""
 
     def __init__(self, model: Model) -> None:
-        self.model = model
         # `model.cut_offs` keeps this mapping up to date. It is nearly always empty.
         self.awaited = {} if model.cut_offs is None else model.cut_offs.awaited
         self.reported: set[ExactTuple] = set()
 
     def report(
-        self, row: State, steps: list[int], targets: list[int], decode: Callable[[State], State]
+        self,
+        model: Model,
+        row: State,
+        steps: list[int],
+        targets: list[int],
+        decode: Callable[[State], State],
     ) -> None:
-        """Report the transitions from one state, which is `decode(row)`."""
-        model = self.model
+        """Report the transitions from one state, which is `decode(row)`.
+
+        `steps` are numbered as in `model`, which gains steps when a search resumes.
+        """
         target_by_step = dict(zip(steps, targets, strict=True))
         for index in model.cut_offs.awaited_steps(model):
             step = model.steps[index]

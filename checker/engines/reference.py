@@ -209,7 +209,7 @@ class ReferenceSearch:
                 steps.append(step)
                 targets.append(target)
         if self.admissions.awaited:
-            self.admissions.report(self.states[i], steps, targets, self.state)
+            self.admissions.report(self.model, self.states[i], steps, targets, self.state)
         self.record_edges(i, steps, targets, is_active)
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:

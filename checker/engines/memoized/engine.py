@@ -153,7 +153,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             error = self.reference_error(failed, self.states[i], cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         if self.admissions.awaited:
-            self.admissions.report(self.states[i], steps, targets, self.state)
+            self.admissions.report(self.model, self.states[i], steps, targets, self.state)
         # Even if edges are not kept, this call checks a state in which no node can act.
         if self.keeps_edges or not is_active:
             self.record_edges(i, steps, targets, is_active)

@@ -13,7 +13,8 @@ import networkx as nx
 
 from support.oracle import steps
 from support.oracle.steps import FAIR_LOSS, MOVE, OPTIONAL, PROTOCOL
-from support.oracle.transports import LinkWorld, TcpWorld
+from support.oracle.tcp import TcpWorld
+from support.oracle.transports import LinkWorld
 from support.oracle.world import QUEUES, Disabled, NeedsChoice, NeedsFinerTick
 
 
@@ -77,7 +78,8 @@ class Graph:
 
     def add(self, state):
         if state not in self.ids:
-            if any(key[0] in QUEUES and len(value) > self.network.capacity for key, value in state):
+            queues = (*QUEUES, "linked") if self.network.connections == inf else QUEUES
+            if any(key[0] in queues and len(value) > self.network.capacity for key, value in state):
                 self.is_bounded = True
                 return None
             self.ids[state] = len(self.states)

@@ -19,6 +19,7 @@ from roamcheck import (
     Partition,
     ResetTimer,
     Restart,
+    Send,
     Tell,
     Walk,
 )
@@ -58,6 +59,14 @@ class Automaton:
             x, y = (self.pick(self.peers, event, role) for role in "xy")
             options += [[Open(x)], [Open(y)], [Close(x), Open(y)], [Open(x), Close(x)]]
             options.append([Close(x), *self.pick(options[:4], event, "last")])
+        if "parallel" in self.features:
+            x = self.pick(self.peers, event, "x")
+            number = self.pick((0, 0, 1, 1, 2), event, "number")
+            options += [[Open(x)], [Close(x)], [Close(x, number)], [Send(x, "x", number)]] * 2
+            options += [[Close(x, number), Open(x)], [Open(x), Close(x, number)]]
+            options += [[Open(x), Open(x)]] * 2 * ("pool" in self.features)
+            if event == ("start",):
+                return [[Open(x)], [Open(x)], *options[-1:]]
         return options
 
     def react(self, *event):
@@ -138,8 +147,10 @@ class Mutable(Node):
             match send:
                 case Open(other):
                     self.open(other)
-                case Close(other):
-                    self.close(other)
+                case Close(other, connection):
+                    self.close(other, connection=connection)
+                case Send(to, message, connection):
+                    self.send(to, message, connection=connection)
                 case (to, message):
                     self.send(to, message)
         if "reset" in self.inner.features:
@@ -304,3 +315,29 @@ def keyed_network(seed):
         chosen = random.sample(keys[name], random.choice((1, 2, 3)))
         budgets[name] = {key: random.choice(counts) for key in chosen}
     return replace(network, **budgets)
+
+
+def parallel_network(seed):
+    """Return a random TCP network whose nodes dial at once, and name their connections."""
+    random = Random(f"parallel {seed}")
+    names = random.choice(("ab",) * 7 + ("abc",))
+    connections = random.choice((1, 1, 1, 2, ALL))
+    features = ("dial", "parallel", *["pool"] * (connections > 1))
+    features += tuple(f for f in ("timers", "later", "choice", "endless") if random.random() < 0.1)
+    nodes = {}
+    for name in names:
+        peers = names.replace(name, "")
+        cls = random.choice((Automaton, Automaton, ReturningAutomaton))
+        nodes[name] = cls(seed, name, peers, peers, features, fuel=random.choice((1, 1, 2, 2, 3)))
+    faults = [{}, {}, {"crashes": {"a": 1}}, {"disconnects": 1}, {"partitions": 1}]
+    faults += [{"moves": [random_moves(random, names, may_partition=True)]}] * 2
+    return Network(
+        nodes,
+        [("a", "b")] if connections > 1 and random.random() < 0.5 else [],
+        transport="tcp",
+        connections=connections,
+        latency=random.choice((None, None, None, 1, (1, 1))),
+        capacity=random.choice((1, 2, 2, 3, ALL)),
+        **random.choice(faults),
+        **properties(),
+    )

@@ -42,9 +42,24 @@ def node_steps(world, name):
     for action in world.listed(name, "actions"):
         yield Step(OPTIONAL, ("call", name, "act", action))
     for request, _, latest in world["requests", name][:1]:
+        if world.network.transport == "tcp":
+            fails = any(is_failing_dial(world, name, part) for part in request[-1:] + request[:1])
+            yield Step(PROTOCOL, ("serve", name), is_due=not latest and not fails)
+            continue
         dials = [part.other for part in split(world, name, request)[0] if isinstance(part, Open)]
         fails = any(is_failing(world, name, peer) for peer in dials)
         yield Step(PROTOCOL, (serve, name), is_due=not latest and not fails)
+
+
+def is_failing_dial(world, name, part):
+    """Return whether serving a node's first request over TCP calls `open_failed` for this part."""
+    if isinstance(part, Close) or not (world["down", part.other] or world.is_cut(name, part.other)):
+        return False
+    first = world["requests", name][0].value[0]
+    is_redial = isinstance(first, Close) and first.other == part.other
+    if is_redial and world.identity(name, part.other, first.connection):
+        return False
+    return not world.is_dropped(name, part)
 
 
 def is_held(world, sender, to):
@@ -53,7 +68,9 @@ def is_held(world, sender, to):
 
 def is_premature(world, name, timer):
     return not world.is_timed and any(
-        world["channel", *pair] or any(items for _, items in world["ended", *pair])
+        world["channel", *pair]
+        or any(world["channel", *pair, identity] for identity in world["live", *pair])
+        or any(items for _, items in world["ended", *pair])
         for pair in ((name, timer), (timer, name))
         if not is_held(world, *pair)
     )
@@ -61,7 +78,7 @@ def is_premature(world, name, timer):
 
 def channel_steps(world, sender, to):
     network, items = world.network, world["channel", sender, to]
-    if not items or is_held(world, sender, to) or not (sender == to or world["live", sender, to]):
+    if not items or not (sender == to or world["live", sender, to]):
         return
     for index, item in enumerate(items):
         if item.earliest:
@@ -84,12 +101,19 @@ def link_steps(world, name, peer):
         return
     if name < peer and world["live", name, peer] and world.is_cut(name, peer):
         yield Step(PROTOCOL, ("disconnect", name, peer))
-    for index, (number, items) in enumerate(world["ended", peer, name]):
-        if not items or world.is_blocked(peer, name):
-            yield Step(PROTOCOL, ("notice", name, peer, index), ("notice", name, peer, number))
-        elif not items[0].earliest:
-            fairness = ("read", name, peer, number)
-            yield Step(PROTOCOL, (read_ended, name, peer, index), fairness, not items[0].latest)
+    for index, item in enumerate(world["untold", name, peer]):
+        fairness = ("learn", name, peer, item.value)
+        yield Step(PROTOCOL, ("learn", name, peer, index), fairness, not item.latest)
+    is_blocked = world.is_blocked(peer, name)
+    for identity, number in world["numbers", name, peer]:
+        has_ended = identity not in world["live", name, peer]
+        live_items = world["channel", peer, name, identity]
+        items = dict(world["ended", peer, name])[identity] if has_ended else live_items
+        if has_ended and (not items or is_blocked):
+            yield Step(PROTOCOL, ("notice", name, peer, identity), ("notice", name, peer, number))
+        elif items and not is_blocked and not items[0].earliest:
+            fairness = ("read", name, peer, number, has_ended)
+            yield Step(PROTOCOL, (read, name, peer, identity), fairness, not items[0].latest)
 
 
 def budget_steps(world, names):
@@ -99,8 +123,9 @@ def budget_steps(world, names):
         elif world.can_pay("crashes", name):
             yield Step(OPTIONAL, (charged, "crashes", (name,), crash_and_recover, name))
     for a, b in combinations(names, 2):
-        if world.can_pay("disconnects", a, b) and world["live", a, b]:
-            yield Step(OPTIONAL, (charged, "disconnects", (a, b), "disconnect", a, b))
+        for identity in world["live", a, b] if world.can_pay("disconnects", a, b) else ():
+            which = [(identity,)] if world.network.transport == "tcp" else []
+            yield Step(OPTIONAL, (charged, "disconnects", (a, b), "disconnect", a, b, *which))
     if world["blocked", "budget"]:
         yield Step(MOVE, (heal, "budget"))
     elif world["budget", "partitions"]:
@@ -137,7 +162,7 @@ def start(world):
             world["budget", budget] = value
     for link in combinations(network.nodes, 2) if network.links is None else network.links:
         for pair in permutations(link):
-            world["linked", *pair], world["live", *pair] = True, (0,)
+            world.link_initially(*pair)
     world.update({("node", name): node for name, node in network.nodes.items()})
     orders = [*permutations(network.nodes)] if network.at_once else [network.nodes]
     for name in world.choose(orders):
@@ -176,12 +201,14 @@ def return_message(world, name, peer):
     world.call(name, "returned", peer, take(world, ("returns", name, peer)))
 
 
-def read_ended(world, name, peer, index):
-    ended = list(world["ended", peer, name])
-    number, items = ended[index]
-    ended[index] = (number, items[1:])
-    world["ended", peer, name] = tuple(ended)
-    world.call(name, "receive", peer, items[0].value, connection=number)
+def read(world, name, peer, identity):
+    if identity in world["live", name, peer]:
+        item = take(world, ("channel", peer, name, identity))
+    else:
+        ended = dict(world["ended", peer, name])
+        item = ended[identity][0]
+        world["ended", peer, name] = tuple({**ended, identity: ended[identity][1:]}.items())
+    world.call(name, "receive", peer, item.value, connection=world.number(name, peer, identity))
 
 
 def split(world, name, request):
@@ -206,7 +233,7 @@ def serve(world, name):
     for part in parts:
         is_linked = world["linked", name, part.other]
         if isinstance(part, Close):
-            require(world.network.transport == "tcp" or not world.is_half_open(name, part.other))
+            require(not world.is_half_open(name, part.other))
             if is_linked:
                 left = part.other
                 world.leave(name, left, is_graceful=True)

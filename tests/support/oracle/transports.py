@@ -1,13 +1,10 @@
-"""How connections open and end in the oracle, on each transport.
+"""How links open and end in the oracle, on the default transport.
 
 `("linked", a, b)` means that a believes in its link to b; `("live", a, b)` holds a's number for
 the connection, in a tuple, while it really exists.
 """
 
-from itertools import count
-
-from roamcheck import Close
-from support.oracle.world import World, require, without
+from support.oracle.world import World, require
 
 
 class LinkWorld(World):
@@ -17,7 +14,10 @@ class LinkWorld(World):
         super().__init__(*args)
         self.synchronous = []
 
-    def transmit(self, sender, to, item):
+    def link_initially(self, a, b):
+        self["linked", a, b], self["live", a, b] = True, (0,)
+
+    def transmit(self, sender, to, item, connection):
         is_live = self["live", sender, to]
         if is_live and {sender, to} in map(set, self.network.at_once):
             self.synchronous.append((to, "receive", sender, item.value))
@@ -67,51 +67,3 @@ class LinkWorld(World):
                 self.call(name, "returned", peer, item.value)
             elif self.has_handler(name, "returned"):
                 self["returns", name, peer] += (item.value,)
-
-
-class TcpWorld(World):
-    """`("ended", a, b)` lists b's unnoticed connections to a as `(number, input)`, newest last."""
-
-    def transmit(self, sender, to, item):
-        if self["live", sender, to]:
-            self["channel", sender, to] += (item,)
-
-    def connect(self, who, other, instead_of):
-        require(not (self["linked", who, other] or self["down", other] or self.is_cut(who, other)))
-        for name, peer in ((who, other), (other, who)):
-            used = dict(self["ended", peer, name])
-            self["ended", peer, name] = tuple(sorted(used.items()))
-            self["live", name, peer] = (next(n for n in count() if n not in used),)
-            self["linked", name, peer] = True
-        requests = (
-            item._replace(value=tuple(part for part in item.value if part != Close(who)))
-            for item in self["requests", other]
-        )
-        self["requests", other] = tuple(item for item in requests if item.value)
-        self.call(other, "link_up", who, connection=self["live", other, who][0])
-        self.call(who, "opened", other, instead_of, connection=self["live", who, other][0])
-
-    def disconnect(self, a, b, is_graceful=False):
-        if not self["live", a, b]:
-            return
-        for sender, to in ((a, b), (b, a)):
-            items = self.pop(("channel", sender, to), ())
-            length = len(items) if is_graceful else self.choose(range(len(items) + 1))
-            self["ended", sender, to] += ((*self.pop(("live", to, sender)), items[:length]),)
-
-    def leave(self, who, other, is_graceful):
-        self.disconnect(who, other, is_graceful)
-        self.notice(who, other, len(self["ended", other, who]) - 1)
-
-    def notice(self, name, peer, index):
-        ended = self["ended", peer, name]
-        self["ended", peer, name] = without(ended, index)
-        if index == len(ended) - 1 and not self["live", name, peer]:
-            self["linked", name, peer] = False
-        self.call(name, "link_down", peer, connection=ended[index][0])
-
-    def crash(self, name):
-        super().crash(name)
-        for peer in self.network.nodes:
-            self.disconnect(name, peer)
-            self["ended", peer, name] = self["linked", name, peer] = ()

@@ -7,7 +7,7 @@ false value are left out, so equal states have equal sets.
 from inspect import isgenerator
 from typing import Any, NamedTuple
 
-from roamcheck import ALL, LATER, Close, Open, ResetTimer
+from roamcheck import ALL, LATER, Close, Open, ResetTimer, Send
 
 QUEUES = ("channel", "requests", "returns", "ended")
 
@@ -119,24 +119,26 @@ class World(dict):
         for send in sends:
             if isinstance(send, ResetTimer):
                 self.resets.add((name, send.name))
+            elif isinstance(send, Send):
+                self.send(name, send.to, send.message, send.connection)
             elif not isinstance(send, Open | Close):
                 self.send(name, *send)
 
-    def send(self, sender, to, message):
+    def send(self, sender, to, message, connection=None):
         earliest, latest = self.latency()
         if sender == to:
             self["channel", to, to] += (Item(message, 0, latest),)
         elif self["linked", sender, to]:
-            self.transmit(sender, to, Item(message, earliest, latest))
+            self.transmit(sender, to, Item(message, earliest, latest), connection)
         else:
             self.call(sender, "returned", to, message)
 
-    def request(self, name, request):
-        """Queue a request, unless it equals the latest one that names any of its peers."""
+    def request(self, name, request, copies=1):
+        """Queue a request, unless it equals the latest `copies` that name any of its peers."""
         peers = {part.other for part in request}
         pending = [item.value for item in self["requests", name]]
         related = [other for other in pending if peers & {part.other for part in other}]
-        if request and related[-1:] != [request]:
+        if request and (len(related) < copies or {*related[-copies:]} != {request}):
             self["requests", name] += (Item(request, 0, self.latency()[1]),)
 
     def crash(self, name):
@@ -167,7 +169,7 @@ class World(dict):
 
     def age(self):
         for key, value in self.items():
-            if key[0] in ("channel", "requests", "timers"):
+            if key[0] in ("channel", "requests", "timers", "untold"):
                 self[key] = aged(value)
             elif key[0] == "ended":
                 self[key] = tuple((number, aged(items)) for number, items in value)

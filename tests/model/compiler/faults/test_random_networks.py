@@ -9,7 +9,12 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.memoized.partial_order import trial
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
-from support.oracle.generator import keyed_network, random_network, with_class_nodes
+from support.oracle.generator import (
+    keyed_network,
+    parallel_network,
+    random_network,
+    with_class_nodes,
+)
 
 BATCH = 25
 
@@ -62,6 +67,18 @@ def test_other_engines_agree_with_the_oracle(options):
 )
 def test_keyed_budgets_agree_with_the_oracle(first, options):
     assert count_agreeing(range(first, first + 40), 200, keyed_network, **options) >= 5
+
+
+@pytest.mark.parametrize(
+    ("first", "options"),
+    [
+        pytest.param(20, {}, marks=pytest.mark.integration, id="memoized"),
+        pytest.param(40, {"engine": "reference"}, marks=pytest.mark.slow, id="reference"),
+        pytest.param(60, {"max_memory": 2**32}, marks=pytest.mark.slow, id="compiled"),
+    ],
+)
+def test_parallel_connections_agree_with_the_oracle(first, options):
+    assert count_agreeing(range(first, first + 20), 150, parallel_network, **options) >= 2
 
 
 @pytest.mark.integration

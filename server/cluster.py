@@ -154,14 +154,16 @@ class Cluster:
         )
         return dict(zip(targets, replies, strict=True))
 
+    async def open_socket(self, node: str, other: str) -> None:
+        host, port = self.addresses[other][:2]
+        await self.nodes[node].request("dial", other=other, host=host, port=port)
+
     async def dial(self, pairs: Iterable[Sequence[str]]) -> None:
         """Connect each pair of nodes that has no connection yet."""
         for u, v in pairs:
             if frozenset((u, v)) not in self.connected:
                 self.connected.add(frozenset((u, v)))
-                await self.nodes[u].request(
-                    "dial", other=v, host=self.addresses[v][0], port=self.addresses[v][1]
-                )
+                await self.open_socket(u, v)
 
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
         """Return whether the nodes' reports show no pending work and no message on its way.
@@ -186,6 +188,14 @@ class Cluster:
         if not done:
             self.view.undo(move)
         return done
+
+    def has_request(self, node: str) -> bool:
+        """Return whether `relink` has anything to do for the node."""
+        return bool(self.requests[node])
+
+    def would_fail(self, node: str) -> bool:
+        """Return whether serving the node's first request now would call `open_failed`."""
+        return bool(self.first_request(node)[0].failed_opens)
 
     def first_request(self, node: str) -> tuple[Change, Queue]:
         """Return what serving a node's first request would do now, and the remaining queue."""

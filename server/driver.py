@@ -154,10 +154,9 @@ class Driver:
         has_served = False
         for name in cluster.nodes:
             # A move may overtake a request, as in the model. In timed mode it has a deadline.
-            if not cluster.requests[name] or (not self.latency and self.rng.random() >= 0.75):
+            if not cluster.has_request(name) or (not self.latency and self.rng.random() >= 0.75):
                 continue
-            change, _ = cluster.first_request(name)
-            if change.failed_opens:
+            if cluster.would_fail(name):
                 if now < self.next_failed_dial[name]:
                     continue
                 self.next_failed_dial[name] = now + FAILED_DIAL_INTERVAL
@@ -185,7 +184,7 @@ class Driver:
         if not await cluster.is_quiescent(reports):
             return []
         enabled = self.enabled_moves()
-        if not enabled and not any(cluster.requests.values()):
+        if not enabled and not any(map(cluster.has_request, cluster.nodes)):
             return None
         # `waits` counts messages that have arrived but are unhandled. No move is offered then.
         has_deferred_messages = any(report["waits"] for report in reports.values())

@@ -14,11 +14,12 @@ import traceback
 from abc import ABC, abstractmethod
 from asyncio import TimerHandle, get_running_loop
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from itertools import zip_longest
 from random import Random
 from typing import Any, Protocol
 
-from roamcheck.model.compiler.dialling import enqueue
+from roamcheck.model.compiler.dialling import Request, enqueue
 from roamcheck.model.compiler.layout import ORIGIN, NodeLayout
 from roamcheck.model.network import Change, Crash, Restart
 from roamcheck.model.pubsub.world import World
@@ -29,6 +30,7 @@ from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_ranges
 from roamcheck.model.runtime.object_codec import network_codec
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.quoting import printable, show
+from roamcheck.nodes.sends import Close
 from roamcheck.nodes.values.identity import identity
 from roamcheck.spec.pubsub import Wish
 
@@ -41,7 +43,9 @@ MIN_IDLE_SECONDS = 0.01
 def control_codec(layout: NodeLayout) -> MessageCodec:
     """Return the codec for the values in the driver's commands."""
     types = Change, Crash, Restart, Wish
-    return MessageCodec(types) if isinstance(layout, World) else network_codec(layout, *types)
+    if isinstance(layout, World):
+        return MessageCodec(types)
+    return network_codec(layout, *types, Close)
 
 
 def line_codec(config: NodeConfig) -> LineCodec:
@@ -202,7 +206,7 @@ class NodeLoop(ABC):
         if self.collects_log:
             self.log.append(line)
 
-    def link(self, other: str) -> Link:
+    def link(self, other: str, connection: int | None = None) -> Link:
         """Return this node's end of the link to `other`, creating it on first use."""
         if other not in self.links:
             self.links[other] = Link(other)
@@ -247,11 +251,11 @@ class NodeLoop(ABC):
         if effects.line is not None:  # first, so that no peer sees the effect of an unlogged step
             self.record(effects.line)
         for to, messages in effects.sends.items():
-            for message in messages:
-                self.send(to, message)
+            for message, number in zip_longest(messages, effects.connections.get(to, ())):
+                self.send(to, message, number)
         self.undelivered.extend(effects.undelivered)
         if effects.link_requests and self.driver is None:
-            self.requests = enqueue(self.requests, effects.link_requests)
+            self.enqueue(effects.link_requests)
         elif effects.link_requests:
             self.notify_driver(wish=self.control_codec.encode(tuple(effects.link_requests)))
         self.steps += 1
@@ -266,7 +270,14 @@ class NodeLoop(ABC):
         self.defers_actions = False
         return True
 
-    def send(self, to: str, message: Any) -> None:
+    def enqueue(self, requests: Sequence[Request]) -> None:
+        """Keep requests to open or close links, for a node without a driver."""
+        self.requests = enqueue(self.requests, requests)
+
+    def has_requests(self) -> bool:
+        return bool(self.requests)
+
+    def send(self, to: str, message: Any, connection: int | None = None) -> None:
         """Send a message. One addressed to this node goes straight to its inbox."""
         self.reset_peer_timer(to)
         # A loss that the sender must learn of is drawn here; a silent one, in `deliver_next`.
@@ -274,7 +285,7 @@ class NodeLoop(ABC):
             self.lost += 1
             self.undelivered.append((to, message))
             return
-        link = self.link(to)
+        link = self.link(to, connection)
         if to != self.name:
             link.send(message, self.codec)
             # A sent message is kept until the peer acknowledges it.

@@ -44,13 +44,6 @@ class LinkNode(SocketNode):
         self.notify_driver(noticed=other)
         self.process_inboxes()
 
-    def unlink(self, other: str) -> None:
-        """Remove the link and close its connection."""
-        link = self.links.pop(other, None)
-        if link is not None and link.wire is not None:
-            link.wire.ignore_input()
-            link.wire.half_close()
-
     def on_unplug(self, of: str) -> int:
         """Stop delivering messages from the peer `of`, and return how many were delivered."""
         self.link(of).up = False

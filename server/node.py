@@ -36,9 +36,12 @@ class SocketNode(NodeLoop):
     @abstractmethod
     def connection_lost(self, wire: Connection) -> None: ...
 
-    @abstractmethod
     def unlink(self, other: str) -> None:
-        """Give up the link to `other`."""
+        """Remove the link and close its connection."""
+        link = self.links.pop(other, None)
+        if link is not None and link.wire is not None:
+            link.wire.ignore_input()
+            link.wire.half_close()
 
     def all_links(self) -> list[Link]:
         return [*self.links.values()]

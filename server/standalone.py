@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
@@ -13,6 +13,7 @@ from roamcheck.model.network import Change
 from .auth import AuthenticationError
 from .node import WELCOME_PREFIX, SocketNode
 from .peers_file import Address, format_address
+from .tcp_node import TcpNode
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
 CONNECT_TIMEOUT = 5  # seconds, as are the following
@@ -53,7 +54,7 @@ def should_dial(node: SocketNode, peer: str) -> bool:
 
     A link that the node closed on purpose stays closed, and its own pending requests come first.
     """
-    is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.requests)
+    is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.has_requests())
     return awaits_socket(node, peer) or (node.driver is None and is_lost)
 
 
@@ -104,8 +105,44 @@ async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
 async def serve_requests(node: SocketNode, addresses: Mapping[str, Address]) -> None:
     """Carry out the node's `Open` and `Close` requests until a driver takes over."""
     while node.driver is None and node.layout.policy.has_dialling:
-        has_failed = node.requests and not await serve_first(node, addresses)
+        if not node.has_requests():
+            has_failed = False
+        elif isinstance(node, TcpNode):
+            has_failed = not await serve_first_over_tcp(node, addresses)
+        else:
+            has_failed = not await serve_first(node, addresses)
         await asyncio.sleep(RETRY_INTERVAL if has_failed else POLL_INTERVAL)
+
+
+async def connect_all(
+    node: SocketNode, peers: Iterable[str], addresses: Mapping[str, Address]
+) -> dict[str, Connection]:
+    """Return a new socket to each of the peers that can be reached."""
+    return {
+        peer: wire
+        for peer in peers
+        if peer in addresses and (wire := await try_connect(node, addresses[peer]))
+    }
+
+
+async def serve_first_over_tcp(node: TcpNode, addresses: Mapping[str, Address]) -> bool:
+    """As `serve_first`, by the rules for TCP connections."""
+    planned = node.table.serve(node.name, unreachable=())[0]
+    if any(awaits_socket(node, peer) for peer, *_ in planned.severed if peer in addresses):
+        return False  # what was sent before `Close` must arrive
+    wires = await connect_all(node, [peer for _, peer in planned.dials], addresses)
+    has_succeeded = len(wires) == len(planned.dials)
+    # The node kept running meanwhile. If that changed whom the request dials, try again.
+    plans = node.table.serve(node.name, unreachable=()) if node.driver is None else []
+    if plans and plans[0].dials == planned.dials:
+        reached = {peer for peer, wire in wires.items() if not wire.transport.is_closing()}
+        plan = node.table.serve(node.name, node.layout.nodes.keys() - reached)[0]
+        for _, peer in plan.dials:
+            node.greet(wires.pop(peer), peer)
+        node.guarded(node.follow, plan, "relink")
+    for unused in wires.values():
+        unused.transport.close()
+    return has_succeeded
 
 
 async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> bool:
@@ -118,11 +155,7 @@ async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> boo
     planned, _ = serve(node.name, node.requests, node.node.state.links, down=())
     if any(awaits_socket(node, peer) for _, peer in planned.falls if peer in addresses):
         return False  # what was sent before `Close` must arrive
-    wires = {
-        peer: wire
-        for _, peer in planned.opens
-        if peer in addresses and (wire := await try_connect(node, addresses[peer]))
-    }
+    wires = await connect_all(node, [peer for _, peer in planned.opens], addresses)
     links = node.node.state.links
     has_succeeded = len(wires) == len(planned.opens)
     # The node kept running meanwhile. If that changed the request's effect, try again.

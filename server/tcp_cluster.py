@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from roamcheck.model.compiler.dialling import without_close
+from roamcheck.model.compiler.dialling import peers_of
 from roamcheck.model.network import Change, Crash
+from roamcheck.model.runtime.connections import Plan
 from roamcheck.model.runtime.environment import TcpEnvironment
 from roamcheck.model.runtime.moves import RuntimeMove
 
@@ -22,6 +23,16 @@ class TcpCluster(Cluster):
     """The running nodes of a network whose links are connections, each of which ends for good."""
 
     view_class = TcpEnvironment
+    view: TcpEnvironment
+
+    def on_notification(self, node: str, kind: str, data: Any) -> None:
+        if kind == "noticed":
+            self.view.release(node, *data)
+        elif kind == "wish":
+            self.view.table.enqueue(node, self.codec.decode(data))
+        else:
+            super().on_notification(node, kind, data)
+        self.notified.set()
 
     def draw_detection_delay(self) -> float:
         is_late = self.detection_delay is None and self.rng.random() < 0.5
@@ -36,7 +47,8 @@ class TcpCluster(Cluster):
         if not await super().is_quiescent(reports):
             return False
         late = [name for name, report in reports.items() if report["withheld"]]
-        if late and self.detection_delay is None and not any(self.requests.values()):
+        has_requests = any(map(self.has_request, self.nodes))
+        if late and self.detection_delay is None and not has_requests:
             await self.nodes[self.rng.choice(late)].request("release")
         return not late
 
@@ -49,45 +61,82 @@ class TcpCluster(Cluster):
         await self.nodes[move.actor].request("go")
         return is_done
 
+    def has_request(self, node: str) -> bool:
+        """Return whether the node has a request, or a connection of which it has yet to learn."""
+        return bool(self.view.table.requests(node) or self.view.table.unaware_of(node))
+
+    def request_plans(self, node: str) -> list[Plan]:
+        return self.view.table.serve(node, self.view.unreachable_from(node))
+
+    def would_fail(self, node: str) -> bool:
+        calls = (call for plan in self.request_plans(node) for call in plan.calls.get(node, ()))
+        return any(call.handler == "open_failed" for call in calls)
+
+    async def relink(self, node: str) -> bool:
+        """Serve a node's first request, or tell it of a connection. Return False if neither."""
+        table = self.view.table
+        await self.nodes[node].request("hold")  # its queue is now up to date
+        requested = [peer for request in table.requests(node)[:1] for peer in peers_of(request)]
+
+        def plans() -> list[Plan]:
+            learning = [plan for peer in table.unaware_of(node) for plan in table.learn(node, peer)]
+            return [*learning, *self.request_plans(node)]
+
+        return await self.perform(plans, [node, *requested], node, "relink")
+
     async def apply(self, effect: Any, actor: str, action: str) -> bool:
         """Apply a move's effect. A crash of `actor` first breaks all its connections."""
         if not isinstance(effect, Crash):
             return await super().apply(effect, actor, action)
-        links = [(actor, peer) for peer in sorted(self.view.links[actor])]
-        held = await self.hold_and_sever(Change(falls=links), is_graceful=False)
+        peers = [peer for peer in self.nodes if peer != actor and self.view.is_live(actor, peer)]
+        await self.broadcast("hold", peers)
+        await self.change_sockets(self.view.table.crash(actor)[0])
         is_done = await super().apply(effect, actor, action)
-        await self.broadcast("go", held)
+        await self.broadcast("go", peers)
         return is_done
 
     async def apply_change(self, change: Change, actor: str, action: str) -> bool:
-        """End and open a change's connections, run its handlers, and return if all accepted.
+        """End and open a change's connections, or inject its messages; return if all accepted."""
+        if change.tells:
+            return await self.send_parts(self.split(change), actor, action)
+        table = self.view.table
+        ends = [name for link in (*change.falls, *change.cuts, *change.opens) for name in link]
+        if action == "disconnect":
+            return await self.perform(lambda: table.disconnect(*ends), ends, actor, action)
+        return await self.perform(lambda: table.apply(change), ends, actor, action)
 
-        Connections end gracefully only if the node `actor` asked for it: `action` is "relink".
+    async def perform(
+        self, plans: Callable[[], list[Plan]], names: Iterable[str], actor: str, action: str
+    ) -> bool:
+        """Pause the named nodes, and carry out one of the plans. Return False if there is none.
+
+        `actor` is the node that logs the step, under the name `action`.
         """
-        parts = self.split(change)
-        held = await self.hold_and_sever(change, is_graceful=action == "relink")
-        for dialler, acceptor in change.opens:
-            self.requests[acceptor] = without_close(self.requests[acceptor], dialler)
-        await self.dial(change.opens)
-        is_done = await self.send_parts(parts, actor, action)
-        # The nodes in `parts` have resumed by applying their part.
-        await self.broadcast("go", held - parts.keys())
-        return is_done
-
-    async def hold_and_sever(self, change: Change, is_graceful: bool) -> set[str]:
-        """Pause and return the ends of a change's links, and end the connections that it closes."""
-        links = (*change.falls, *change.cuts, *change.opens)
-        held = {name for link in links for name in link if name in self.nodes}
-        await self.broadcast("hold", held)
-        # `unaware` holds the (node, peer) ends that have yet to notice.
-        ended, unaware = self.view.apply_change(change)
-        self.connected -= {*map(frozenset, ended)}
+        held = self.nodes.keys() & {*names}
+        await self.broadcast("hold", held)  # only then is the table up to date
+        calls = {}
+        if options := plans():
+            plan = self.rng.choice(options)
+            await self.change_sockets(plan)
+            calls = plan.calls
         await asyncio.gather(
             *(
-                self.nodes[node].request(
-                    "sever", of=peer, is_graceful=is_graceful, after=self.draw_detection_delay()
-                )
-                for node, peer in unaware
+                self.nodes[name].request("relink", calls=own, moves=action if name == actor else "")
+                for name, own in calls.items()
             )
         )
-        return held
+        await self.broadcast("go", held - calls.keys())  # the others have resumed
+        return bool(options)
+
+    async def change_sockets(self, plan: Plan) -> None:
+        """Adopt a plan, end its connections, and open its sockets."""
+        self.view.commit(plan)
+        for node, peer, number, is_graceful in plan.severed:
+            if node not in self.nodes:  # a monitor has no process
+                continue
+            after = self.draw_detection_delay()
+            await self.nodes[node].request(
+                "sever", of=peer, number=number, is_graceful=is_graceful, after=after
+            )
+        for dialler, acceptor in plan.dials:
+            await self.open_socket(dialler, acceptor)

@@ -1,16 +1,22 @@
-"""A node over `transport="tcp"`: one socket per connection, and old ones may overlap the newest.
+"""A node over `transport="tcp"`: one socket per connection, of which a peer may have several.
 
 A connection ends with a half-close. The other end reads up to the end of file and then gets
 `link_down`. After a fault, it first drops a random suffix of what it has not handled yet.
+
+A `ConnectionTable` decides what opens and closes: the driver's, or else the node's own. A new
+socket has a negative number, and is not read, until a `LinkCall` tells the node of it.
 """
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Sequence
 from itertools import count
 from typing import Any
 
-from roamcheck.model.compiler.dialling import without_close
+from roamcheck.model.compiler.dialling import Request
 from roamcheck.model.network import Change, Crash
+from roamcheck.model.runtime.connections import ConnectionTable, LinkCall, Plan
 
 from .node import SocketNode
 from .wire import Connection, LineCodec, Link
@@ -19,6 +25,8 @@ from .wire import Connection, LineCodec, Link
 class TcpLink(Link):
     """A node's end of one connection. It has no acknowledgements, since nothing is returned."""
 
+    number: int
+    is_dialled = False  # by this node, without a driver
     has_ended = False  # sends vanish
     is_drained = False  # the end of file has arrived
     is_broken = False  # a suffix of the inbox is yet to be dropped
@@ -41,25 +49,20 @@ class TcpLink(Link):
 
 
 class TcpNode(SocketNode):
-    """A node whose links are TCP connections. Ended ones may overlap the newest to a peer."""
+    """A node whose links are TCP connections."""
 
     def reset(self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0) -> None:
         super().reset(initial, seed, loses, delay)
-        self.connections: list[TcpLink] = []  # until `link_down`
-        for peer in sorted(self.node.state.links - {self.name}):
-            self.add_connection(peer)
+        self.table = ConnectionTable(self.layout, self.config.initial[initial])  # until a driver
+        # Oldest first, until `link_down`.
+        self.connections = [TcpLink(peer, 0) for peer in sorted(self.node.ends)]
+        self.links.update((link.peer, link) for link in self.connections)
 
-    def add_connection(self, peer: str) -> None:
-        """Make a new connection the newest, under the lowest free number."""
-        used = {link.number for link in self.connections if link.peer == peer}
-        number = self.node.connections[peer] = next(n for n in count() if n not in used)
-        self.links[peer] = link = TcpLink(peer, number)
-        self.connections.append(link)
+    def connection(self, peer: str, number: int) -> TcpLink:
+        return next(each for each in self.connections if (each.peer, each.number) == (peer, number))
 
-    def newest(self, peer: str) -> TcpLink:
-        link = self.links[peer]
-        assert isinstance(link, TcpLink)
-        return link
+    def link(self, other: str, connection: int | None = None) -> Link:
+        return super().link(other) if connection is None else self.connection(other, connection)
 
     def all_links(self) -> list[Link]:
         return [self.link(self.name), *self.connections]
@@ -68,18 +71,19 @@ class TcpNode(SocketNode):
         return next(link for link in self.connections if link.wire is wire)
 
     def attach(self, wire: Connection) -> bool:
-        """Adopt a socket, and return whether it is a new connection, which ends the previous one.
+        """Adopt a socket, and return whether it is a new connection.
 
         Otherwise it is the first socket of a link that was up in the initial state.
         """
-        peer = wire.peer
-        is_new = peer not in self.links or self.links[peer].wire is not None
-        if is_new:
-            if peer in self.links:
-                self.newest(peer).end()
-            self.add_connection(peer)
-        wire.delay = self.draw_delay(peer)
-        self.links[peer].connect(wire, self.codec)
+        others = [link for link in self.connections if link.peer == wire.peer]
+        link = next((each for each in others if each.wire is None), None)
+        is_new = link is None
+        if link is None:
+            used = {each.number for each in others}
+            link = TcpLink(wire.peer, next(n for n in count(-1, -1) if n not in used))
+            self.connections.append(link)
+        wire.delay = self.draw_delay(wire.peer)
+        link.connect(wire, self.codec)
         return is_new
 
     def connection_lost(self, wire: Connection) -> None:
@@ -87,34 +91,85 @@ class TcpNode(SocketNode):
         for link in self.connections:
             if link.wire is wire:
                 link.has_ended = link.is_drained = True
+                if self.driver is None:
+                    self.table.hang_up(self.name, link.peer, link.number)
         self.wake()
-
-    def unlink(self, other: str) -> None:
-        self.abandon(self.newest(other))
 
     def abandon(self, link: TcpLink) -> None:
         """Free a connection's number, and discard whatever still arrives on it."""
         self.connections.remove(link)
-        if self.links.get(link.peer) is link:
-            del self.links[link.peer]
+        self.links.pop(link.peer, None)
         link.end()
         if link.wire is not None:
             link.wire.ignore_input()
 
+    def relink(self, calls: Sequence[LinkCall], moves: str = "") -> None:
+        """Number and drop the sockets that the calls name, then make the calls in one step.
+
+        `moves` names the node's own move or request, if that is the cause.
+        """
+        for call in calls:
+            peer = call.arguments[0]
+            if call.connection is None:  # a dial has failed
+                continue
+            if call.provisional is None:
+                self.abandon(self.connection(peer, call.connection))
+            else:
+                self.connection(peer, call.provisional).number = call.connection
+        for peer, numbers in calls[-1].ends.items():
+            self.links[peer] = self.connection(peer, numbers[-1])
+        self.apply(self.node.relink(calls, moves))
+
     def apply_move(self, change: Any, moves: str = "") -> bool:
-        """Also drop all connections in a crash, and cancel any `Close` of a peer that dials in."""
+        """Also drop all connections in a crash. Without a driver, announce a new socket."""
         if isinstance(change, Crash):
             for link in [*self.connections]:
                 self.abandon(link)
-        elif isinstance(change, Change):
-            for dialler, acceptor, *_ in change.opens:
-                if acceptor == self.name:
-                    self.requests = without_close(self.requests, dialler)
+        elif isinstance(change, Change) and change.opens:
+            ((dialler, acceptor, _),) = change.opens
+            if acceptor == self.name:
+                self.end_surplus(dialler)
+            self.follow(self.table.apply(Change(opens=[(dialler, acceptor)]))[0], moves)
+            return True
         return super().apply_move(change, moves)
+
+    # ---- Without a driver ------------------------------------------------------------------------
+
+    def enqueue(self, requests: Sequence[Request]) -> None:
+        self.table.enqueue(self.name, requests)
+
+    def has_requests(self) -> bool:
+        return bool(self.table.requests(self.name))
+
+    def end_surplus(self, peer: str) -> None:
+        """End the peer's oldest connection if a new one exceeds its limit: it has given that up."""
+        live = [link for link in self.connections if link.peer == peer and not link.has_ended]
+        accepted = [link for link in live if not link.is_dialled]
+        if len(accepted) > self.layout.connections:
+            accepted[0].end()
+            self.table.hang_up(self.name, peer, accepted[0].number)
+
+    def follow(self, plan: Plan, moves: str) -> None:
+        """Carry out a plan of the node's own table, whose new sockets are attached."""
+        self.table.commit(plan)
+        for peer, other, number, _ in plan.severed:  # nothing else would free the peer's number
+            self.table.release(peer, other, number)
+        calls = plan.calls.get(self.name, [])
+        for call in calls:
+            peer = call.arguments[0]
+            if call.handler == "opened" and call.provisional is not None:
+                self.connection(peer, call.provisional).is_dialled = True
+            elif call.handler == "link_down" and peer not in calls[-1].ends:
+                self.closed_peers.add(peer)
+        if calls:
+            self.relink(calls, moves)
+        self.process_inboxes()
+
+    # ---- Reading ---------------------------------------------------------------------------------
 
     def poll_links(self) -> bool:
         """Give each connection and the node's own inbox a turn; return whether any was used."""
-        handled = sum(map(self.poll, [*self.connections]))
+        handled = sum(self.poll(link) for link in [*self.connections] if link.number >= 0)
         return self.deliver_next(self.link(self.name)) or handled > 0
 
     def poll(self, link: TcpLink) -> bool:
@@ -137,21 +192,32 @@ class TcpNode(SocketNode):
         return not is_held and self.deliver_next(link)
 
     def notice(self, link: TcpLink) -> None:
-        """Tell the node that a connection has ended. The driver tracks only the newest one."""
-        is_newest = self.links.get(link.peer) is link
-        self.abandon(link)
-        if is_newest:
-            self.notify_driver(noticed=link.peer)
-        self.apply(self.node.notice(link.peer, link.number, is_newest))
+        """Tell the node that a connection has ended."""
+        peer = link.peer
+        if self.driver is None:
+            self.table.release(self.name, peer, link.number)
+        self.notify_driver(noticed=[peer, link.number])
+        ends = {**self.node.ends}
+        if remaining := [number for number in ends.pop(peer, ()) if number != link.number]:
+            ends[peer] = remaining
+        self.relink([LinkCall("link_down", [peer], link.number, ends)])
 
     def release(self, link: TcpLink) -> None:
         """Let the node notice that a connection has ended."""
         link.is_withheld = False
         self.process_inboxes()
 
-    def on_sever(self, of: str, is_graceful: bool, after: float) -> None:
-        """End the live connection to the peer `of`; the node may notice in `after` seconds."""
-        link = self.newest(of)
+    # ---- Commands of the driver ------------------------------------------------------------------
+
+    def on_relink(self, calls: Sequence[Any], moves: str) -> None:
+        """Make these `LinkCall`s, and resume. `moves` is as for `relink`."""
+        self.is_paused = False
+        self.guarded(self.relink, [LinkCall(*call) for call in calls], moves)
+        self.wake()
+
+    def on_sever(self, of: str, number: int, is_graceful: bool, after: float) -> None:
+        """End a live connection to the peer `of`; the node may notice in `after` seconds."""
+        link = self.connection(of, number)
         link.is_broken = not is_graceful
         link.is_withheld = True
         link.end()
@@ -167,8 +233,11 @@ class TcpNode(SocketNode):
         report = super().on_report()
         ended = [link for link in self.connections if link.has_ended]
         # What was sent on an ended connection may never arrive, so the driver must not wait for it.
-        for link in ended:
-            if self.links.get(link.peer) is link:
-                del report["sent"][link.peer]
+        report["sent"] = sent = Counter[str]()
+        report["came"] = came = Counter[str]()
+        for link in self.connections:
+            if link.wire is not None and not link.has_ended:
+                sent[link.peer] += link.sent
+                came[link.peer] += link.delivered + len(link.inbox)
         report["busy"] |= not all(link.is_drained for link in ended)
         return report | {"withheld": any(link.is_withheld for link in ended)}

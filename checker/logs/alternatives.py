@@ -35,6 +35,9 @@ def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
             yield {name: {key: count + 1 for key, count in budget.items()}}
         elif 0 < budget < ALL:
             yield {name: budget + 1}
+    if network.transport == "tcp" and network.connections < ALL:
+        yield {"connections": network.connections + 1}
+        yield {"connections": ALL}
     for name in ("losses", "duplicates"):  # on the named links first, then on all
         budget = getattr(network, name)
         if isinstance(budget, Mapping):

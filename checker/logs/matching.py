@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import chain
 from operator import eq
 from typing import Any, NamedTuple
 
@@ -84,7 +85,7 @@ class ExpectedLine(NamedTuple):
 
     node: str
     line: Mapping[str, Any]
-    sends: Mapping[str, Any]
+    sends: Mapping[str, list[list[Any]]]  # by receiver, then by channel
     changes: Mapping[str, Any]
     node_state: Any  # after the step
     connection: int
@@ -144,6 +145,8 @@ class Matcher:
         if step.action == "notice":
             # The first two arguments are the node that notices and its peer.
             return "left", *[*arguments.values()][:2]
+        if step.action == "learn":
+            return "learn", arguments["node"], arguments["of"]
         if is_single_node_step(step):
             event, node, peer = SINGLE_NODE_ACTIONS[step.action]
             # A step without a peer, such as a timeout, names its node in its first argument.
@@ -179,11 +182,18 @@ class Matcher:
             # The model has a separate step in which the node notices this broken link.
             case "left" if ("left", node, data["by"]) in self.steps_by_key:
                 return find(("left", node, data["by"]), ())
-            case "left" | "joined" if data["by"] in self.logs and "connection" not in data:
+            case "left" | "joined" if data["by"] in self.logs and self.is_atomic(data):
                 return ()  # the peer's log line identifies the step
         actor = data.get("by", node)
+        # The node may learn of a TCP connection after its peer.
+        peer = data.get("by", data.get("to"))
+        learning = find(("learn", node, peer), []) if line.do in ("joined", "attach") else []
         named = find(("move", actor, data.get("event", "")), [])
-        return [*named, *find(("move", "", ""), [])]
+        return [*named, *learning, *find(("move", "", ""), [])]
+
+    def is_atomic(self, line: Mapping[str, Any]) -> bool:
+        """Return whether the peer takes part in the step in which a link changes."""
+        return "connection" not in line and self.layout.lanes == 1
 
     # ---- Matching one step -----------------------------------------------------------------------
 
@@ -291,7 +301,7 @@ class Matcher:
 
         `context` holds the step's effects and handler calls, and `values` the slots before it.
         """
-        is_local = is_single_node_step(step) or step.action == "notice"
+        is_local = is_single_node_step(step) or step.action in ("notice", "learn")
         is_cut = ("budget", "disconnects") in step.arguments
         # Only a move has an actor, whose line names the move. A disconnect fault has none.
         actor = "" if is_local or is_cut else actor_of(step.action, step.arguments)
@@ -315,17 +325,18 @@ class Matcher:
                     discarded=self.discarded_sends(node, context),
                 )
 
-    def encoded_sends(self, node: str, context: StepContext) -> dict[str, list[Any]]:
-        """Return what the node sends in a step, by receiver, as a log would record it."""
-        sends = {}
+    def encoded_sends(self, node: str, context: StepContext) -> dict[str, list[list[Any]]]:
+        """Return what the node sends in a step, by receiver and channel, as logs record it."""
+        sends: dict[str, list[list[Any]]] = {}
         for slot, sent in context.sent.items():
             name = self.layout.names[slot]
+            name = self.layout.further_lanes.get(name, name)
             # A channel's slot is named (sender, receiver). A `Removal` is not a message.
             is_channel = isinstance(name, tuple) and len(name) == 2
             if is_channel and name[0] == node:
                 messages = [self.codec.encode(m) for m in sent if not isinstance(m, Removal)]
                 if messages:
-                    sends[name[1]] = messages
+                    sends.setdefault(name[1], []).append(messages)
         return sends
 
     def discarded_sends(self, node: str, context: StepContext) -> dict[str, list[Any]]:
@@ -337,6 +348,36 @@ class Matcher:
                 sends.setdefault(arguments[0], []).append(self.codec.encode(arguments[1]))
         return sends
 
+    def has_sends(self, logged: Mapping[str, Any], model: ExpectedLine) -> bool:
+        """Return whether the logged sends are the model's, whose discarded ones are optional."""
+        return all(
+            self.is_interleaving(
+                logged.get(to) or [], model.sends.get(to, []), model.discarded.get(to, [])
+            )
+            for to in logged.keys() | model.sends.keys()
+        )
+
+    def is_interleaving(self, logged: Any, channels: list[list[Any]], optional: list[Any]) -> bool:
+        """Return whether `logged` merges the channels and a part of `optional`, each in order.
+
+        A log lists the sends to one receiver together, whichever connections they took.
+        """
+        if len(channels) == 1 and not optional:
+            return bool(self.matches(logged, channels[0]))
+        if not isinstance(logged, list):
+            return False
+        queues = [*channels, optional]
+        positions = {(0,) * len(queues)}  # how far each queue may have been read
+        for message in logged:
+            positions = {
+                (*position[:n], index + 1, *position[n + 1 :])
+                for position in positions
+                for n, queue in enumerate(queues)
+                for index in range(position[n], len(queue))[: None if queue is optional else 1]
+                if self.matches(message, queue[index])
+            }
+        return any([*position[:-1]] == [*map(len, channels)] for position in positions)
+
     def describe_difference(self, line: Mapping[str, Any], model: ExpectedLine) -> str | None:
         """Return how the logged sends or state differ from the model's, or None if they agree.
 
@@ -344,19 +385,15 @@ class Matcher:
         fields that the step changed, and "state" holds any fields after the step.
         """
         node = model.node
-        if "sends" in line and not self.matches(line["sends"], model.sends):
-            # A log may also list empty sends, and those that the model discards on a dead
-            # connection.
-            sends = {
-                to: messages
-                for to, messages in line["sends"].items()
-                if messages and not self.matches(messages, model.discarded.get(to))
+        if "sends" in line and not self.has_sends(line["sends"], model):
+            sends = {to: messages for to, messages in line["sends"].items() if messages}
+            modelled = {
+                to: [*chain(*model.sends.get(to, ()), model.discarded.get(to, ()))]
+                for to in {**model.sends, **model.discarded}
             }
-            if not self.matches(sends, model.sends):
-                return (
-                    f"{node} sends {format_sends(sends)},"
-                    f" but the model sends {format_sends({**model.sends, **model.discarded})}"
-                )
+            return (
+                f"{node} sends {format_sends(sends)}, but the model sends {format_sends(modelled)}"
+            )
         if "changes" in line and line["changes"] != model.changes:
             logged, modelled = line["changes"], model.changes
             for name in dict.fromkeys([*logged, *modelled]):

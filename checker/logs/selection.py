@@ -169,7 +169,7 @@ class StepSelector(Matcher):
 
         `line` is the next one of `node`. Waiting may matter if the node has link requests queued
         (the slot "wish"). For a delivery ("take") it may also matter if a partition can block the
-        channel or, over tcp, if an ended connection could be the source.
+        channel or, over tcp, if another connection could be the source.
         """
 
         def value(name: SlotName) -> object:
@@ -181,7 +181,8 @@ class StepSelector(Matcher):
             return True
         channel = line.data["from"], node  # the line may stand for another, equal message
         if self.is_tcp:
-            return line.data.get("connection") is not None or not value(("ended", *channel))
+            has_one_source = self.layout.lanes == 1 and not value(("ended", *channel))
+            return line.data.get("connection") is not None or has_one_source
         return ("blocked", *channel) not in self.layout.slot
 
     def is_assumed(self, match: Match) -> bool:

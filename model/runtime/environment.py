@@ -13,6 +13,7 @@ from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, NodeLayout,
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
 
+from .connections import ConnectionTable, Plan
 from .faults import FaultState
 from .moves import RuntimeMove
 
@@ -138,27 +139,32 @@ class Environment:
 
 
 class TcpEnvironment(Environment):
-    """The view over tcp. An end is half-open if its newest connection has ended unnoticed."""
+    """The view over TCP, whose links follow from a `ConnectionTable`."""
+
+    def __init__(
+        self, layout: NodeLayout, slots: Mapping[SlotName, Any], nodes: Iterable[str]
+    ) -> None:
+        super().__init__(layout, slots, nodes)
+        self.table = ConnectionTable(layout, slots)
+
+    def is_live(self, u: str, v: str) -> bool:
+        return bool(self.table.live(u, v))
 
     def must_wait(self, change: Change, ends: Sequence[Channel] | None = None) -> bool:
-        """Return whether the change dials a node that has crashed or is partitioned away."""
-        return any(v in self.unreachable_from(u) for u, v, *_ in change.opens)
+        """Return whether the change dials an unreachable node, or before an earlier answer."""
+        return any(
+            self.table.begin_step(self.unreachable_from(dialler)).pending_detection(change)
+            for dialler, *_ in change.opens
+        )
 
-    def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
-        """Update the links. Return the connections that end, and the ends that notice later.
+    def commit(self, plan: Plan) -> None:
+        self.table.commit(plan)
+        self.links = {node: self.table.links(node) for node in self.links}
 
-        An end is (node, peer). In `change.falls` the first node notices at once. In `change.cuts`
-        both notice later.
-        """
-        ended = [link for link in (*change.falls, *change.cuts) if self.is_live(*link)]
-        later = [*change.cuts, *((v, u) for u, v in ended)]
-        self.half_open_ends |= {*later}
-        for end in change.falls:
-            self.record_detection(*end)
-        for node, other in [end for u, v in change.opens for end in ((u, v), (v, u))]:
-            self.links[node].add(other)
-            self.half_open_ends.discard((node, other))
-        return ended, later
+    def release(self, node: str, other: str, number: int) -> None:
+        """Record that a node has noticed the end of a connection."""
+        self.table.release(node, other, number)
+        self.links[node] = self.table.links(node)
 
 
 def local_change(change: Change, falls: Sequence[Channel], node: str) -> Change:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, Protocol
 
-from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.execution import StepExecution
+from roamcheck.model.compiler.layout import Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers
+from roamcheck.nodes.sends import Close, Send
 from roamcheck.nodes.values.snapshot import Snapshot
 
 
@@ -67,10 +69,24 @@ class LiveSnapshot(Snapshot):
         """
 
 
+class TcpStart(StepExecution):
+    """The calls of `start` over TCP, when the only connections are the initial links: number 0."""
+
+    def require_numbered_connections(self, node: str, send: Send | Close) -> None:
+        return
+
+    def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
+        if connection is None or (connection == 0 and channel[0] != channel[1]):
+            self.append(channel, message)
+
+
 class SocketLayout(NetworkCompiler):
     """A layout without slots for faults and time, which real sockets and clocks provide."""
 
     fault_types = ()
+
+    def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
+        return (TcpStart if self.net.transport == "tcp" else StepExecution)(self, values)
 
 
 class LiveLayout(SocketLayout):

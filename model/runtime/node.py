@@ -6,12 +6,15 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from roamcheck.model.compiler.channels import End
 from roamcheck.model.compiler.durations import parse_duration, timer_range
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import ORIGIN, NodeLayout, RestartOrigin, SlotName
+from roamcheck.model.compiler.faults.dials import TcpExecution
+from roamcheck.model.compiler.layout import ORIGIN, Channel, NodeLayout, RestartOrigin, SlotName
 from roamcheck.model.compiler.moves import apply_move
 from roamcheck.model.network import Change, Crash, Restart
 
+from .connections import LinkCall
 from .faults import latency_range, uses_tcp
 from .live import LiveSnapshot, RandomSource
 from .log import LogCodec, log_line
@@ -29,31 +32,43 @@ class StepOutput(NamedTuple):
     line: dict[str, Any] | None  # the log line, if the node keeps a log
     reset_timers: Sequence[str] = ()
     has_restarted: bool = False
+    connections: Mapping[str, Sequence[int | None]] = {}  # over TCP, that of each of `sends`
 
 
 def empty_output() -> StepOutput:
     return StepOutput(sends={}, undelivered=[], link_requests=[], line=None)
 
 
-class LocalTcpExecution(StepExecution):
-    """One node's share of a `TcpExecution`. Its sockets hold what the model keeps in slots."""
+class LocalTcpExecution(TcpExecution):
+    """One node's share of a step over TCP. Its sockets hold what the model keeps in slots.
 
-    def connection(self, node: str, other: str) -> int | None:
-        """Return the number of the node's newest connection to `other`, or None."""
-        return self.values.get(("live", node, other))
+    Of those slots it has only ("ends", node, peer). For each message on the channel (node, peer),
+    the number of its connection is appended to ("on", node, peer).
+    """
 
-    def apply_change(self, change: Change) -> Iterator[StepExecution]:
-        """Drop the links in `change.falls` and call `link_down`; then open links and inject."""
-        for node, other in change.falls:
-            self.values[node] = self.values[node].without_link(other)
-        for node, other in change.falls:
-            self.call(node, "link_down", other, connection=self.connection(node, other))
-        return self.open_and_inject(change, change.falls)
+    def know(self, node: str, ends: Mapping[str, Sequence[int]]) -> None:
+        """Set the node's numbers for its connections, by linked peer and with the newest last."""
+        state = self.values[node]
+        for peer in {*state.links, *ends} - {node}:
+            self.values["ends", node, peer] = tuple(End(n, None) for n in ends.get(peer, ()))
+        if state.links - {node} != ends.keys():
+            self.values[node] = replace(state, links=state.links & {node} | {*ends})
+
+    def put_on_channel(self, channel: Channel, message: object, connection: int | None) -> None:
+        numbers = [end.number for end in self.values.get(("ends", *channel), ())]
+        if connection is None or connection in numbers:  # otherwise it has ended
+            self.append(channel, message)
+            newest = numbers[-1] if numbers else None  # a node has no connection to itself
+            self.append(("on", *channel), newest if connection is None else connection)
+
+    def apply_change(self, change: Change, is_requested: bool = False) -> Iterator[StepExecution]:
+        """Inject a change's messages. Its links change through `NodeRunner.relink`."""
+        return self.open_and_inject(change, ())
 
     def crash(self, name: str) -> Iterator[StepExecution]:
         """Stop the node, and drop all its links except the one to itself."""
         self.values[name] = replace(self.values[name], links=frozenset({name}))
-        return super().crash(name)
+        return StepExecution.crash(self, name)
 
 
 class NodeRunner:
@@ -80,7 +95,9 @@ class NodeRunner:
         self.origin = origin
         self.is_timed = latency_range(layout) is not None
         self.execution_class = LocalTcpExecution if uses_tcp(layout) else StepExecution
-        self.connections: dict[str, int] = {}  # over tcp, the number of the newest one by peer
+        # Over TCP, as in `LinkCall`. An initial link is number 0.
+        peers = state.links - {name} if uses_tcp(layout) else ()
+        self.ends: Mapping[str, Sequence[int]] = dict.fromkeys(peers, (0,))
         self.is_live = isinstance(getattr(state, "node", None), LiveSnapshot)
         self.needs_launch = self.is_live  # other nodes' initial states include their `start`
 
@@ -107,14 +124,15 @@ class NodeRunner:
         """Return a step execution that holds only this node and its outgoing messages.
 
         `in_flight` holds those messages by receiver. The slot ORIGIN says which initial state a
-        restart returns to, and ("live", node, peer) holds the number of a TCP connection.
+        restart returns to.
         """
         slots: dict[SlotName, Any] = {self.name: self.state, ORIGIN: self.origin}
-        for other, number in self.connections.items():
-            slots["live", self.name, other] = number
         for other, messages in in_flight.items():
             slots[self.name, other] = tuple(messages)
-        return self.execution_class(self.layout, slots)
+        execution = self.execution_class(self.layout, slots)
+        if isinstance(execution, LocalTcpExecution):
+            execution.know(self.name, self.ends)
+        return execution
 
     def handle(
         self, choose: Choose, event: str, *arguments: Any, connection: int | None = None
@@ -161,13 +179,18 @@ class NodeRunner:
         execution.disconnect([(self.name, other)])
         return self.commit(next(execution.deliver_synchronous()))
 
-    def notice(self, other: str, connection: int | None, is_newest: bool) -> StepOutput:
-        """Handle the end of a TCP connection. Only that of the newest one unlinks the node."""
+    def relink(self, calls: Sequence[LinkCall], move_action: str = "") -> StepOutput:
+        """Tell the node, in one step, of TCP connections that have opened, failed or ended.
+
+        `move_action` names the node's own move or request, if that is the cause.
+        """
         execution = self.begin_step({})
-        if is_newest:
-            execution.values[self.name] = self.state.without_link(other)
-        execution.call(self.name, "link_down", other, connection=connection)
-        return self.commit(execution)
+        assert isinstance(execution, LocalTcpExecution)
+        self.ends = calls[-1].ends  # even if a handler raises, since the sockets have changed
+        for call in calls:
+            execution.know(self.name, call.ends)
+            execution.call(self.name, call.handler, *call.arguments, connection=call.connection)
+        return self.commit(execution, move_action)
 
     def apply_move(
         self, effect: Any, in_flight: InFlight, move_action: str, choose: Choose
@@ -185,6 +208,7 @@ class NodeRunner:
             branches = execution.apply_change(replace(effect, tells=tells))
         else:
             assert isinstance(effect, Crash | Restart)
+            self.ends = {}
             branches = apply_move(effect, execution)
         options = [*branches]
         return self.commit(choose(options), move_action) if options else None
@@ -198,6 +222,7 @@ class NodeRunner:
         """
         before, self.state = self.state, execution.values[self.name]
         has_restarted = (self.name, "restart", ()) in execution.events
+        connections: dict[str, Sequence[int | None]] = {}
         output = StepOutput(
             sends={},
             undelivered=[],
@@ -205,11 +230,14 @@ class NodeRunner:
             line=None,
             reset_timers=reset_timers(execution),
             has_restarted=has_restarted,
+            connections=connections,
         )
         for name, messages in execution.appended.items():
             match name:
                 case (self.name, to):
                     output.sends[to] = messages
+                case ("on", _, to):
+                    connections[to] = messages
                 case ("back", _, other):
                     output.undelivered.extend((other, message) for message in messages)
                 case ("wish", _, _):

@@ -57,6 +57,8 @@ def test_class_version_has_the_published_state_count(name, params, states):
         ("mqtt_takeover", {}, "online"),
         ("mqtt_takeover", {"fixed": True, "disconnects": 3}, None),
         ("mqtt_takeover", {"transport": "link"}, None),
+        ("crossing_dials", {}, "connected"),
+        ("crossing_dials", {"fixed": True}, None),
         ("roaming", {}, None),
         ("roaming", {"resequence": False, "drops": 0}, "in_order"),
         ("lease", {}, "exclusive"),

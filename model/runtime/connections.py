@@ -1,0 +1,188 @@
+"""The TCP connections of a running network, kept by the checker's own rules.
+
+A `ConnectionTable` holds the slots of `compiler/faults/tcp.py` without messages or node states, and
+executes the model's steps on them. So numbers, limits and dropped dials cannot differ from those of
+a check. A step calls no handler: it returns a `Plan` of what the nodes and their sockets must do.
+
+A driver has one table for all nodes. A node without a driver has its own, in which its peers do
+only what their sockets show.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from copy import copy
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Self
+
+from roamcheck.model.compiler.channels import End, Opening, payload
+from roamcheck.model.compiler.dialling import Queue, Request, enqueue
+from roamcheck.model.compiler.execution import Outcome, StepExecution
+from roamcheck.model.compiler.faults.connections import Connection
+from roamcheck.model.compiler.faults.dials import TcpExecution
+from roamcheck.model.compiler.layout import Channel, NodeLayout, SlotName
+from roamcheck.model.network import ALL, Change
+from roamcheck.nodes.interface import NodeState
+
+
+class LinkCall(NamedTuple):
+    """A call of `opened`, `open_failed`, `link_up` or `link_down`. It travels as a JSON array."""
+
+    handler: str
+    arguments: Sequence[Any]  # the first is the peer
+    connection: int | None
+    ends: Mapping[str, Sequence[int]]  # by linked peer, the node's numbers, with the newest last
+    provisional: int | None = None  # the negative number that a new connection has had so far
+
+
+@dataclass(slots=True)
+class Plan:
+    """What one step asks of the nodes, in the order of the fields."""
+
+    values: Mapping[SlotName, Any]  # of the table afterwards
+    severed: list[tuple[str, str, int, bool]] = field(default_factory=list)  # see `Planner`
+    dials: list[Channel] = field(default_factory=list)  # (dialler, acceptor)
+    calls: dict[str, list[LinkCall]] = field(default_factory=dict)  # by node
+
+
+class Planner(TcpExecution):
+    """A step that records its effects on nodes and sockets in `events`.
+
+    "sever" has (node, peer, number, is_graceful): that end has yet to notice.
+    """
+
+    def require_lanes(self, count: int = 2) -> None:
+        self.layout.lanes = max(self.layout.lanes, count)  # they stay empty, so nothing is rebuilt
+
+    def can_reach(self, node: str, other: str) -> bool:
+        return other not in self.values["unreachable",]
+
+    def end_connections(
+        self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
+    ) -> Iterator[Self]:
+        for connection in ending:
+            for end in [connection.reversed(), *([] if has_left else [connection])]:
+                self.events.append((end.node, "sever", (end.other, end.number, is_graceful)))
+        return super().end_connections(ending, has_left, is_graceful)
+
+    def connect(self, node: str, peer: str, *arguments: Any) -> Iterator[Self]:  # type: ignore[override]
+        self.events.append((node, "dial", (peer,)))
+        return super().connect(node, peer, *arguments)
+
+    def announce(self, node: str, other: str, number: int, opening: Opening) -> None:
+        super().announce(node, other, number, opening)
+        _, _, (call,) = self.events.pop()
+        self.events.append((node, "call", (call._replace(provisional=opening.number),)))
+
+    def call(self, node: str, event: str, *arguments: Any, connection: int | None = None) -> None:
+        peers = sorted(self.values[node].links - {node})
+        ends = {peer: [end.number for end in self.ends(node, peer)] for peer in peers}
+        self.events.append((node, "call", (LinkCall(event, arguments, connection, ends),)))
+
+
+def plan_of(step: StepExecution | Outcome) -> Plan:
+    """Sort the events of a finished `Planner` by kind."""
+    plan = Plan(step.values)
+    for node, kind, arguments in step.events:
+        if kind == "sever":
+            plan.severed.append((node, *arguments))
+        elif kind == "dial":
+            plan.dials.append((node, *arguments))
+        else:
+            plan.calls.setdefault(node, []).append(*arguments)
+    return plan
+
+
+class ConnectionTable:
+    """Who has which connections and requests. A method that returns plans changes nothing.
+
+    Its plans are alternatives. In the first, both ends learn of a new connection at once.
+    """
+
+    def __init__(self, layout: NodeLayout, slots: Mapping[SlotName, Any]) -> None:
+        """Start from `slots`, an initial state of the model."""
+        self.layout = copy(layout)
+        self.layout.lanes = 2
+        self.values: dict[SlotName, Any] = {}
+        # An initial link is number 0, and counts as dialled by both.
+        initial = End(0, 0, is_counted=1 < layout.connections < ALL)
+        for u in layout.nodes:
+            links = slots[u].links
+            self.values[u] = NodeState(None, links)
+            self.values["wish", u, ""] = slots.get(("wish", u, ""), ())
+            for v in layout.nodes.keys() - {u}:
+                self.values["live", u, v] = 0 if v in links else None
+                self.values["ends", u, v] = (initial,) if v in links else ()
+                self.values["ended", u, v] = ()
+                self.values["opening", u, v] = ()
+
+    def begin_step(self, unreachable: Collection[str] = ()) -> Planner:
+        step = Planner(self.layout, self.values)
+        step.values["unreachable",] = unreachable
+        return step
+
+    def commit(self, plan: Plan) -> None:
+        self.values = {**plan.values}
+
+    def links(self, node: str) -> set[str]:
+        return {*self.values[node].links} - {node}
+
+    def live(self, node: str, other: str) -> list[Connection]:
+        return self.begin_step().connections(node, other)
+
+    def requests(self, node: str) -> Queue:
+        return self.values["wish", node, ""]  # type: ignore[no-any-return]
+
+    def unaware_of(self, node: str) -> list[str]:
+        """Return the peers with a connection of which the node has yet to learn."""
+        return [peer for peer in self.layout.nodes if self.values.get(("opening", peer, node))]
+
+    # ---- what a node does by itself --------------------------------------------------------------
+
+    def enqueue(self, node: str, requests: Iterable[Request]) -> None:
+        queue = enqueue(self.requests(node), requests, self.layout.connections)
+        self.values["wish", node, ""] = queue
+
+    def release(self, node: str, other: str, number: int) -> None:
+        """Record that a node has noticed the end of a connection."""
+        step = self.begin_step()
+        step.release(node, other, number)
+        self.values = step.values
+
+    def hang_up(self, node: str, other: str, number: int) -> None:
+        """Record that the peer has closed the node's connection, unless that has ended already."""
+        for connection in self.live(node, other):
+            if connection.number == number:
+                closing = [(node, connection.peer_number)]
+                self.values = next(self.begin_step().leave(other, closing, True)).values
+
+    # ---- plans -----------------------------------------------------------------------------------
+
+    def serve(self, node: str, unreachable: Collection[str]) -> list[Plan]:
+        """Serve the node's first request. There is no plan if it has none, or that must wait."""
+        if not self.requests(node):
+            return []
+        outcomes = self.begin_step(unreachable).serve_request(node)
+        return [plan_of(outcome) for outcome in outcomes if isinstance(outcome, Outcome)]
+
+    def learn(self, node: str, other: str) -> list[Plan]:
+        """Tell the node of one connection to `other` that it does not know yet."""
+        plans = []
+        openings = self.values["opening", other, node]
+        for item in openings:
+            step = self.begin_step()
+            step.values["opening", other, node] = tuple(e for e in openings if e is not item)
+            step.learn(node, other, payload(item))
+            plans.append(plan_of(step))
+        return plans
+
+    def apply(self, change: Change) -> list[Plan]:
+        """End and open the connections of a move."""
+        return [*map(plan_of, self.begin_step().apply_change(change))]
+
+    def disconnect(self, a: str, b: str) -> list[Plan]:
+        """Break one connection between two nodes."""
+        return [*map(plan_of, self.begin_step().failures(a, b))]
+
+    def crash(self, node: str) -> list[Plan]:
+        return [*map(plan_of, self.begin_step().crash(node))]

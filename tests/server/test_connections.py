@@ -1,0 +1,165 @@
+"""`run`, `serve` and `validate` with several live TCP connections between two nodes."""
+
+import asyncio
+import json
+import socket
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from roamcheck import ALL, Network, Node, load, validate
+from roamcheck.app.commands.run import execute_runs
+from roamcheck.checker.logs.validation import Conformance
+from roamcheck.server.driver import RunTiming
+from roamcheck.server.processes import LOOPBACK, make_node, serve, start_tasks
+from roamcheck.server.standalone import manage_links
+
+CROSSING = Path(__file__).parents[2] / "examples" / "classes" / "crossing_dials.py"
+
+
+def run(model, folder, times=1, **params):
+    """Return the records and results of runs that have ended and match the model."""
+    system = load(model, params=params or None).on_sockets()
+    configs = system.deployment.node_configs()
+    runs = [*execute_runs(system, configs, {}, RunTiming(), times, 0, folder)]
+    for record, result in runs:
+        assert record.is_quiescent
+        assert result.verdict is Conformance.RUN, (record, result)
+    return runs
+
+
+def events(log, do):
+    return [line for line in map(json.loads, log.splitlines()) if line.get("do") == do]
+
+
+def messages(log):
+    return [(line["connection"], line["message"]) for line in events(log, "take")]
+
+
+class Pool(Node):
+    """Dials three times. Once `size` connections are open, it sends each its number."""
+
+    def __init__(self, size):
+        self.size = size
+        self.numbers = []
+
+    def start(self):
+        for _ in range(3):
+            self.open("server")
+
+    def opened(self, other, instead_of, *, connection):
+        self.numbers.append(connection)
+        if len(self.numbers) == self.size:
+            for number in reversed(self.numbers):
+                self.send(other, number, connection=number)
+
+    def receive(self, sender, message, *, connection):
+        assert message == connection
+        self.close(sender, connection=connection)
+
+
+class Echo(Node):
+    def receive(self, sender, message, *, connection):
+        self.send(sender, message, connection=connection)
+
+
+def pool(limit):
+    nodes = {"client": Pool(min(limit, 3)), "server": Echo()}
+    return Network(nodes, [], transport="tcp", connections=limit)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("fixed", [False, True])
+def test_crossing_dials_lose_both_connections_unless_fixed(fixed, tmp_path):
+    runs = run(CROSSING, tmp_path, 60, fixed=fixed)
+    assert any(len(events(record.logs["a"], "detach")) for record, _ in runs)
+    assert any("connected" in result.violations for _, result in runs) != fixed
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("limit", [1, 2, ALL])
+def test_each_reply_and_close_takes_its_own_socket(limit, tmp_path):
+    size = min(limit, 3)
+    for record, _ in run(pool(limit), tmp_path, 3):
+        assert len(events(record.logs["server"], "joined")) == size
+        assert len(events(record.logs["server"], "left")) == size
+        assert sorted(messages(record.logs["client"])) == [(n, n) for n in range(size)]
+
+
+@pytest.mark.integration
+def test_logs_of_too_many_connections_name_the_limit_that_fits(tmp_path):
+    class Greedy(Node):
+        def start(self):
+            self.open("server")
+            self.open("server")
+
+    network = Network({"client": Greedy(), "server": Echo()}, [], transport="tcp", connections=2)
+    ((record, _),) = run(network, tmp_path / "runs")
+    for name, log in record.logs.items():
+        (tmp_path / f"{name}.ndjson").write_text(log)
+    result = validate(tmp_path, load(replace(network, connections=1)))
+    assert (result.verdict, result.alternative) == (Conformance.NONE, "connections = 2")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("sends", [[1], [1, 0, 0], [1, 2]])
+def test_wrong_sends_on_several_connections_are_rejected(sends, tmp_path):
+    ((record, _),) = run(pool(2), tmp_path / "runs")
+    assert '"server":[1,0]' in record.logs["client"]
+    for name, log in record.logs.items():
+        (tmp_path / f"{name}.ndjson").write_text(log.replace(":[1,0]", f":{sends}"))
+    assert validate(tmp_path, load(pool(2))).verdict is Conformance.NONE
+
+
+def test_served_node_replies_on_each_socket_until_the_limit_ends_the_oldest():
+    config = load(pool(2)).deployment.node_configs()["server"]
+
+    async def converse():
+        address = start_tasks({"server": config})["server"]
+
+        async def connect():
+            reader, writer = await asyncio.open_connection(*address)
+            writer.write(b'{"hello": "client"}\n')
+            await reader.readline()
+            return reader, writer
+
+        async def echo(reader, writer):
+            writer.write(b"7\n")
+            return await reader.readline()
+
+        sockets = [await connect(), await connect()]
+        replies = [await echo(*each) for each in sockets]
+        sockets.append(await connect())
+        replies += [await echo(*each) for each in sockets]
+        for _, writer in sockets:
+            writer.close()
+        return replies
+
+    replies = asyncio.run(asyncio.wait_for(converse(), 60))
+    assert replies == [b"7\n", b"7\n", b"", b"7\n", b"7\n"]
+
+
+def test_served_nodes_that_dial_each_other_make_two_connections_and_keep_one(tmp_path):
+    system = load(CROSSING, params={"fixed": True})
+    nodes = [make_node(*item) for item in system.deployment.node_configs().items()]
+
+    def count(node, *kinds):
+        return sum(json.loads(line)["do"] in kinds for line in node.log)
+
+    async def converse():
+        listeners = {node.name: socket.create_server(LOOPBACK) for node in nodes}
+        addresses = {name: listener.getsockname() for name, listener in listeners.items()}
+        tasks = []
+        for node in nodes:
+            node.on_go()
+            tasks.append(asyncio.create_task(serve(node, listeners[node.name])))
+            tasks.append(asyncio.create_task(manage_links(node, addresses)))
+        while not all(count(node, "left", "detach") for node in nodes):
+            await asyncio.sleep(0.005)
+
+    asyncio.run(asyncio.wait_for(converse(), 60))
+    for node in nodes:
+        assert (count(node, "attach"), count(node, "joined")) == (1, 1)
+        (tmp_path / f"{node.name}.ndjson").write_text(node.on_end())
+    assert validate(tmp_path, system).ok

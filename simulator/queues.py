@@ -1,7 +1,7 @@
 """The queues whose messages get their arrival time when they are sent.
 
-A queue is a FIFO channel, an ended TCP connection or, in timed mode, the copies of one message on
-an unordered channel.
+A queue is a FIFO channel, one direction of a TCP connection or, in timed mode, the copies of one
+message on an unordered channel.
 """
 
 from __future__ import annotations
@@ -18,8 +18,13 @@ from roamcheck.nodes.values.identity import distinct, identity, is_same
 
 class QueueKey(NamedTuple):
     channel: Slot
-    connection: int | None = None  # if it has ended
+    connection: int | None = None  # over TCP, the receiver's number for it
     message: str | None = None  # its identity, on an unordered channel
+
+    @property
+    def is_provisional(self) -> bool:
+        """Whether the receiver has yet to learn of the connection, and to give it a number."""
+        return self.connection is not None and self.connection < 0
 
 
 class Queues:
@@ -36,6 +41,14 @@ class Queues:
             for name, slot in layout.slot.items()
             if has_tag(name, "ended") and name[1:] in layout.slot
         }
+        # Over TCP: the channel and the lane, by the slot of a live connection's messages.
+        self.lanes = {
+            layout.slot[name]: (channel, lane)
+            for channel in layout.channels
+            if ("live", *channel) in layout.slot
+            for lane, name in enumerate(layout.lane_slots(channel))
+        }
+        self.slot = layout.slot
         # In timed mode, the copies of one message on an unordered channel form a queue.
         has_copies = model_tick(model) is not None and not layout.policy.is_fifo
         self.unordered = [layout.slot[channel] for channel in layout.channels] if has_copies else []
@@ -48,10 +61,23 @@ class Queues:
             for ended in state[slot]
             if ended.messages
         }
-        lengths |= {key: len(state[slot]) for slot, key in self.fifo.items() if state[slot]}
+        lengths |= {self.key(slot, state): len(state[slot]) for slot in self.fifo if state[slot]}
         for slot in self.unordered:
             lengths |= Counter(QueueKey(slot, message=identity(m.item)) for m in state[slot])
         return lengths
+
+    def key(self, slot: Slot, state: tuple[Any, ...]) -> QueueKey:
+        """Return the queue in a FIFO slot that is not empty.
+
+        A connection keeps its key when it ends, or moves to another lane because an older one has.
+        """
+        if slot not in self.lanes:
+            return self.fifo[slot]
+        (u, v), lane = self.lanes[slot]
+        if ("ends", u, v) not in self.slot:
+            return QueueKey(slot, state[self.slot["live", v, u]])
+        numbers = [end.peer_number for end in state[self.slot["ends", u, v]]]
+        return QueueKey(self.slot[u, v], [n for n in numbers if n is not None][lane])
 
     def source(self, step: Step, state: tuple[Any, ...]) -> QueueKey | None:
         """Return the queue from which an enabled step takes a message, if any.
@@ -60,7 +86,7 @@ class Queues:
         connections, or an unordered channel.
         """
         if step.footprint.takes is not None:
-            return self.fifo[step.footprint.takes]
+            return self.key(step.footprint.takes, state)
         if step.serves in self.ended:
             return QueueKey(self.ended[step.serves], int(dict(step.arguments)["connection"]))
         if step.serves in self.unordered:

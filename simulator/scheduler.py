@@ -118,8 +118,10 @@ class Scheduler:
         """
         known, self.arrivals = self.arrivals, {}
         for queue, length in lengths.items():
-            # A connection that has just ended takes over the arrival times of its channel.
-            times = known.pop(queue if queue in known else QueueKey(queue.channel), [])
+            # A connection keeps its arrival times when its receiver learns of it.
+            former = (q for q in known if q.is_provisional and q.channel == queue.channel)
+            key = queue if queue in known else next((q for q in former if q not in lengths), queue)
+            times = known.pop(key, [])
             del times[length:]
             while len(times) < length:
                 time = self.after(sample(self.latency, self.rng))
@@ -153,9 +155,10 @@ class Scheduler:
         match step.action:
             case "notice" | "connection timeout":
                 return sample(timing.notice, self.rng)
-            # A request to open or close a link has a deadline: `latest` ticks from now.
-            case "relink" if self.table.tick and step.serves is not None:
-                remaining: float = state[step.serves][0].latest * self.table.tick
+            # A request to open or close a link has a deadline, which the end that learns of the
+            # connection later inherits: `latest` ticks from now.
+            case "relink" | "learn" if self.table.tick and step.serves is not None:
+                remaining: float = min(item.latest for item in state[step.serves]) * self.table.tick
                 return min(sample(self.latency, self.rng), remaining)  # it may have been queued
             case "timeout":
                 return timing.retry

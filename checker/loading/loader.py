@@ -23,6 +23,7 @@ from roamcheck.checker.traces.recording import Recording
 from roamcheck.checker.traces.replay import replay_recording, starts_in
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.model import formats
+from roamcheck.model.compiler.faults.connections import LANES
 from roamcheck.model.compiler.faults.time import TICK_DIVIDES
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
@@ -318,6 +319,8 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
         learned += [KEEPS_ORDER + name for name in ordered_classes or ()]
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
+    if lanes := inputs.get("lanes"):
+        system = system.with_branch_limits({LANES: lanes})
     return system.with_branch_limits(dict.fromkeys(learned, 1))
 
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
+from itertools import count, takewhile
 from typing import Any, NamedTuple
 
-from roamcheck.model.compiler.channels import payload
-from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.compiler.channels import End, payload
+from roamcheck.model.compiler.layout import LANE, Channel
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 
@@ -15,7 +16,7 @@ from .published import is_published_node
 
 DELIVERIES = ("deliver", "deliver again later", "deliver ended")
 # Sender, receiver and, over tcp, the receiver's number for the connection, which it keeps when the
-# connection ends.
+# connection ends. The number is negative until the receiver learns of the connection.
 QueueKey = tuple[str, str, int | None]
 
 
@@ -44,6 +45,10 @@ class LinkSlots:
         self.blocking = find("blocked ")  # by a partition
         self.live = find("live ")  # empty unless the transport is tcp
         self.ended = find("ended ")  # connections whose end the receiver has yet to notice
+        # The rest is empty unless two nodes can have several live connections; see `faults/tcp.py`.
+        self.ends = find("ends ")
+        self.openings = find("opening ")
+        self.lanes = [self.channels, *takewhile(bool, (find(f"{LANE}{n} ") for n in count(1)))]
 
     @staticmethod
     def of(model: Model) -> LinkSlots:
@@ -55,10 +60,10 @@ class LinkSlots:
 
     def holder(self, slot: int) -> Channel | None:
         """Return the node whose numbers for connections are in this slot, and its peer."""
-        if slot in self.ended:
-            peer, node = self.ended[slot]
+        if channel := self.ended.get(slot) or self.openings.get(slot):
+            peer, node = channel
             return node, peer
-        return self.live.get(slot)
+        return self.live.get(slot) or self.ends.get(slot)
 
     def blocked(self, state: State) -> list[Channel]:
         """Return the directions that a partition blocks."""
@@ -69,22 +74,45 @@ class LinkSlots:
         return self.blocked(state) if self.live else []
 
     def connections(self, state: Sequence[Any]) -> list[ConnectionEnd]:
-        """Return each end of each tcp connection, ended ones first."""
+        """Return each end of a tcp connection that its node knows, ended ones first."""
         ended = [
             ConnectionEnd(v, u, connection.number, is_live=False)
             for slot, (u, v) in self.ended.items()
             for connection in state[slot]
+            if connection.number >= 0
         ]
-        numbers = self.live_numbers(state).items()
-        return ended + [ConnectionEnd(v, u, number, is_live=True) for (u, v), number in numbers]
+        live = [
+            ConnectionEnd(u, v, end.number, is_live=True)
+            for (u, v), ends in self.live_ends(state).items()
+            for end in ends
+        ]
+        return ended + live
 
-    def live_numbers(self, state: Sequence[Any]) -> dict[Channel, int]:
-        """Return the receiver's number for each direction of each live connection.
+    def unknown_ends(self, state: Sequence[Any]) -> list[tuple[str, str, int]]:
+        """Return (node, peer, provisional number) for the ends whose node has yet to learn."""
+        return [
+            (v, u, payload(opening).number)
+            for slot, (u, v) in self.openings.items()
+            for opening in state[slot]
+        ]
 
-        The slot "live v→u" holds v's own number for its connection to u, or None. It is reversed
-        here, because v receives on the channel (u, v).
-        """
-        return {(u, v): state[s] for s, (v, u) in self.live.items() if state[s] is not None}
+    def live_ends(self, state: Sequence[Any]) -> dict[Channel, list[End]]:
+        """Return, by (node, peer), the node's ends of live connections in the order of lanes."""
+        if self.ends:
+            return {
+                pair: [end for end in state[slot] if end.peer_number is not None]
+                for slot, pair in self.ends.items()
+            }
+        numbers = {pair: state[slot] for slot, pair in self.live.items()}
+        return {(u, v): [End(n, numbers[v, u])] for (u, v), n in numbers.items() if n is not None}
+
+    def live_numbers(self, state: Sequence[Any]) -> dict[tuple[str, str, int], int | None]:
+        """Return the receiver's number for each live connection, by sender, receiver and lane."""
+        return {
+            (*channel, lane): end.peer_number
+            for channel, ends in self.live_ends(state).items()
+            for lane, end in enumerate(ends)
+        }
 
     def queues(self, state: Sequence[Any]) -> dict[QueueKey, list[Any]]:
         """Return the messages in flight, without their counters. Empty queues are omitted.
@@ -98,7 +126,10 @@ class LinkSlots:
             for slot, channel in self.ended.items()
             for connection in state[slot]
         }
-        queues |= {(*ends, numbers.get(ends)): state[slot] for slot, ends in self.channels.items()}
+        for lane, channels in enumerate(self.lanes):
+            for slot, (u, v) in channels.items():
+                if state[slot]:
+                    queues[u, v, numbers.get((u, v, lane))] = state[slot]
         return {key: [*map(payload, items)] for key, items in queues.items() if items}
 
     def source_queue(self, step: Step, before: State) -> QueueKey | None:
@@ -108,9 +139,9 @@ class LinkSlots:
         match dict(step.arguments):
             case {"from": u, "to": v, "connection": number}:
                 return u, v, int(number)
-            # A step that names no connection uses the live one. Without tcp, that is None.
-            case {"from": u, "to": v}:
-                return u, v, self.live_numbers(before).get((u, v))
+            # Any other step uses a live connection. Without tcp, that is None.
+            case {"from": u, "to": v, **rest}:
+                return u, v, self.live_numbers(before).get((u, v, int(rest.get("lane", 0))))
         return None
 
     def is_blocked_delivery(self, step: Step, before: State) -> bool:

@@ -3,14 +3,55 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice, permutations, product
 from typing import Any
 
-from roamcheck.model.compiler.dialling import enqueue
+from roamcheck.model.compiler.channels import with_payload
+from roamcheck.model.compiler.dialling import Dial, make_request, sends_of
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
-from roamcheck.model.interface import State, Step, step_input
+from roamcheck.model.interface import Model, State, Step, step_input
+from roamcheck.nodes.sends import Close, Open
 
+from .links import LinkSlots
 from .recording import RecordedStep
 from .trace import TraceStep
+
+REQUESTS = "(links of "  # how the label of a node's queue of link requests begins
+CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
+MAX_ORDERS = 1_000
+
+
+def lane_count(model: Model) -> int:
+    """Return for how many live connections between two nodes the model's states have room."""
+    slots = LinkSlots.of(model)
+    return max(len(slots.lanes), 2 if slots.ends else 1)
+
+
+def slots_beyond(model: Model, lanes: int) -> frozenset[int]:
+    """Return the slots that a build of the model with fewer `lanes` does not have."""
+    slots = LinkSlots.of(model)
+    bookkeeping = [slots.ends, slots.openings] if lanes == 1 else []
+    return frozenset().union(*slots.lanes[lanes:], *bookkeeping)
+
+
+def single_lane_states(model: Model, state: State) -> Iterator[State]:
+    """Yield what `state` may have been when two nodes had at most one live connection.
+
+    Requests did not name connections, and ended connections were listed by age.
+    """
+
+    def plain(dial: Dial) -> Dial:
+        return Close(dial.other) if isinstance(dial, Close) else Open(dial.other)
+
+    ended = LinkSlots.of(model).ended
+    options: list[Any] = []
+    values: Any = state
+    for slot, spec in enumerate(model.layout.slots):
+        value = values[slot]
+        if spec.name.startswith(REQUESTS):
+            value = tuple(with_payload(r, make_request([*map(plain, sends_of(r))])) for r in value)
+        options.append(permutations(value) if slot in ended else [value])
+    return islice(product(*options), MAX_ORDERS)
 
 
 def had_label(step: Step, recorded: RecordedStep) -> bool:
@@ -53,7 +94,7 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     step.act(context)
     # Link requests used to be appended to their queue as they came, without merging.
     for slot, spec in enumerate(executed.model.layout.slots):
-        if spec.append is enqueue:
+        if spec.name.startswith(REQUESTS):
             queue: Any = executed.before[slot]
             # A "relink" step that changed this queue has served its first request.
             if step.action == "relink" and context.get(slot, queue) != queue:
@@ -69,5 +110,7 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
         budget, _ = step.cost
         state[budget] = executed.before[budget]
         yield tuple(state), "a function move counts against `moves` and `at_most`"
+    if lane_count(executed.model) > 1:
+        yield from ((old, CROSSING) for old in single_lane_states(executed.model, executed.after))
     if (former := former_aodv_state(executed)) is not None:
         yield former, CORRECTION

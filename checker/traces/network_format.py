@@ -11,7 +11,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field, is_dataclass
+from dataclasses import dataclass, field, is_dataclass, replace
 from enum import Enum
 from hashlib import sha256
 from pathlib import Path
@@ -31,18 +31,19 @@ from roamcheck.nodes.values.identity import SCALARS, canonical, former_canonical
 from roamcheck.nodes.values.snapshot import Digested
 from roamcheck.nodes.violation import Violation
 
-from .network_corrections import former_states, had_label
+from .network_corrections import former_states, had_label, lane_count, slots_beyond
 from .recording import RecordedHeader, RecordedStep, Recording
 from .trace import Trace, TraceStep
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
 TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("network", "property", "digest"), (str,)),
     **dict.fromkeys(("set", "breach"), (dict,)),
     **dict.fromkeys(("length", "initial"), (int,)),
-    **dict.fromkeys(("loop", "seed", "tick_microseconds"), (int, NoneType)),
+    **dict.fromkeys(("loop", "seed", "tick_microseconds", "lanes"), (int, NoneType)),
     **dict.fromkeys(("world", "file", "engine", "model_digest", "python"), (str, NoneType)),
     **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
     "losses": (int, str, NoneType),
@@ -52,11 +53,16 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
 @dataclass(frozen=True)
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
+    omitted: frozenset[int] = frozenset()  # the model's slots that the recorded states lack
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
     @property
     def is_from_other_python(self) -> bool:
         return bool(self.inputs.get("portable_digests")) and self.inputs.get("python") != PYTHON
+
+    def for_model(self, model: Model) -> NetworkRecording:
+        # A replay can need room for more tcp connections than the search that wrote the file.
+        return replace(self, omitted=slots_beyond(model, self.inputs.get("lanes") or 1))
 
     def digest(self, state: State) -> str:
         return state_digest(state)
@@ -67,6 +73,7 @@ class NetworkRecording(Recording):
         A newer file also has `exact_digests`, which distinguish types; both digests must then
         match. An older file may have hashed a text that was cached by equality.
         """
+        state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
         if self.is_from_other_python:
             portable = self.inputs["portable_digests"]
             return number < len(portable) and portable[number] == portable_digest(state)
@@ -147,12 +154,14 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
 
     "breach" is the violation, and "loop" the number of steps before the cycle. "initial" and
     "digest" are the index and hash of the initial state. Each later line is a step, with the hash
-    of the state after it.
+    of the state after it. "lanes" is the room in each state for live tcp connections between two
+    nodes, if that is more than one.
     """
     violation = trace.violation or Violation("")
     header = {
         "format": NETWORK_TRACE,
         **inputs,
+        **({} if (lanes := lane_count(trace.model)) == 1 else {"lanes": lanes}),
         "property": trace.property or "",
         "breach": {"conjunct": violation.conjunct, "values": dict(violation.values)},
         "loop": trace.loop_start,
@@ -214,6 +223,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     require("set", all(isinstance(value, str) for value in data["set"].values()))
     for key in TEXT_LISTS:
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))
+    require("lanes", data.get("lanes") is None or 1 <= data["lanes"] <= MAX_LANES)
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     violation = Violation(conjunct, tuple(values.items()))

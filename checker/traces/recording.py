@@ -61,6 +61,10 @@ class Recording(ABC):
     def digest(self, state: State) -> str:
         """Return the digest that the file's writer would have stored for `state`."""
 
+    def for_model(self, model: Model) -> Recording:
+        """Return the recording, prepared for the states of this build of its model."""
+        return self
+
     def has_state(self, number: int, state: State) -> bool:
         """Return whether `state` is the recorded one after `number` steps."""
         return self.digest(state) == self.stored_digest(number)

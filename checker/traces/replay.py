@@ -134,11 +134,14 @@ def starts_in(recording: Recording, model: Model) -> bool:
     """Return whether the model has the recorded initial state."""
     header = recording.header
     states = model.initial_states
-    return header.initial < len(states) and recording.has_state(0, states[header.initial])
+    return header.initial < len(states) and recording.for_model(model).has_state(
+        0, states[header.initial]
+    )
 
 
 def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     """Replay a trace file on `model` and confirm its violation, if any. Raises ReplayMismatch."""
+    recording = recording.for_model(model)
     try:
         return replay_as_labelled(system, recording, model)
     except ReplayMismatch:

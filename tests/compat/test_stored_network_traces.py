@@ -64,3 +64,22 @@ def test_aodv_correction_does_not_excuse_a_wrong_digest(tmp_path):
     (tmp_path / "trace.jsonl").write_text(text.replace(digest, "0" * 16))
     with pytest.raises(ReplayMismatch, match=r"step 3: .* differs from the recorded one"):
         replay(tmp_path / "trace.jsonl", str(SAMPLES / "routers.py"))
+
+
+DIALS = Path(__file__).parent / "samples" / "0.2.0"
+
+
+def test_tcp_trace_with_a_reconnect_replays_unchanged():
+    trace = replay(DIALS / "redial.once.jsonl", f"{DIALS / 'dials.py'}:redial")
+    assert trace.property == "once"
+    assert not any("correction" in warning for warning in trace.warnings)
+
+
+def test_tcp_trace_replays_past_a_crossing_dial():
+    trace = replay(DIALS / "crossing.deaf.jsonl", f"{DIALS / 'dials.py'}:crossing")
+    assert "makes a second connection" in trace.warnings[0]
+
+
+def test_trace_that_needs_a_dropped_crossing_dial_names_the_correction():
+    with pytest.raises(ReplayMismatch, match=r"step 1, relink.*makes a second connection"):
+        replay(DIALS / "crossing.both_heard.jsonl", f"{DIALS / 'dials.py'}:crossing")

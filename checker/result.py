@@ -21,7 +21,7 @@ from .traces.trace import Trace
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION, format_error, original
 from .verdicts.stats import Stats
-from .verdicts.unreached import Caveat, Unreached, unreached_lines
+from .verdicts.unreached import Caveat, DroppedDial, Unreached, unreached_lines
 from .verdicts.verdict import (
     Holds,
     HoldsWithin,
@@ -332,8 +332,12 @@ class Result:
 
     def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
         """Return the object that `--json` prints. `paths` says where the traces were saved."""
+        described = self.system.describe()
+        # Sweeps show the fault model beside the verdicts, and no warnings.
+        if any(isinstance(warning, DroppedDial) for warning in self.warnings):
+            described["fault_model"].append("dials beyond Network(connections=N) were dropped")
         return {
-            **self.system.describe(),
+            **described,
             "digest": self.system.digest(),
             "engine": self.engine,
             **self.stats.to_json(),

@@ -14,7 +14,7 @@ from itertools import count
 from pathlib import Path
 from types import FrameType
 from typing import NoReturn, Self, TypeVar
-from warnings import warn_explicit
+from warnings import catch_warnings, warn_explicit
 
 import pytest
 
@@ -31,6 +31,7 @@ from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.replay import enabled_steps
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.unreached import DroppedDial
 from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated, is_outcome_decided
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
@@ -70,7 +71,14 @@ class ModelAssertions:
         line = current_line(item) or (item.location[1] or 0) + 1
         for warning in result.warnings:
             text = escape_controls(f"{self.system.name}: {warning}")
-            warn_explicit(text, RoamcheckWarning, str(item.path), line)
+            warn = partial(warn_explicit, text, RoamcheckWarning, str(item.path), line)
+            try:
+                warn()
+            except RoamcheckWarning:  # a filter has made it an error
+                if not isinstance(warning, DroppedDial):
+                    raise
+                with catch_warnings(action="always"):
+                    warn()
         return result
 
     @property

@@ -299,7 +299,7 @@ class NetworkBuilder(ModelBuilder):
     def make_executor(self, kind: Callable[..., T], rng: Random, trusts_properties: bool) -> T:
         assert self.compiler is not None
         lowering = self.lowering
-        return kind(
+        executor = kind(
             self.system.network,
             rng,
             branch_limits=self.compiler.branch_limits,
@@ -307,6 +307,10 @@ class NetworkBuilder(ModelBuilder):
             classes=None if lowering is None else lowering.nodes,
             trusts_properties=trusts_properties,
         )
+        assert isinstance(executor, NetworkExecutor)
+        # A run on live objects may be the only one that drops a dial.
+        executor.layout.dials_dropped_here = self.compiler.dials_dropped_here
+        return executor
 
     def lockstep(
         self, model: Model, search: MemoizedSearch | None, claims: Claims

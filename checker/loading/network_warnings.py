@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.liveness.properties import LIVENESS
+from roamcheck.checker.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.checker.verdicts.unreached import Caveat, DroppedDial
 from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT
 from roamcheck.model.compiler.properties import (
@@ -47,6 +49,8 @@ def network_warnings(
         yield from coverage_warnings(model, exploration)
     if compiler is not None:
         yield from map(Caveat, compiler.handler_warnings())
+        if dropped := compiler.dropped_dials():
+            yield DroppedDial(dropped_dial_warning(dropped, compiler.net))
         for name, scope in doubtful_pairs(compiler):
             if name in verdicts and path_of(verdicts[name]):
                 yield f"{name} was {scope}"
@@ -73,6 +77,18 @@ def network_warnings(
                 " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
                 " explicit Network(early_timeouts=0) silences this warning"
             )
+
+
+def dropped_dial_warning(dropped: Sequence[Channel], net: Network) -> str:
+    """Name the first of the (node, peer) whose dials had no effect, and the way to allow them."""
+    (node, peer), *others = dropped
+    more = f" (and of {plural(len(others), 'other pair')})" if others else ""
+    limit = int(net.connections)
+    held = "a connection" if limit == 1 else f"{limit} connections"
+    return (
+        f"a dial of {node} to {peer}{more} was dropped, because {node} already had or awaited"
+        f" {held}; if it should open another, use Network(connections={limit + 1})"
+    )
 
 
 def reconnect_warning(net: Network) -> str:

@@ -16,6 +16,16 @@ class Caveat(str):
     __slots__ = ()
 
 
+class DroppedDial(str):
+    """A warning that `Network.connections` made an `Open` a no-op.
+
+    It is no `Caveat`, and fails no test even if warnings are errors: the limit is among the stated
+    assumptions, and a node may rely on a repeated `open` doing nothing.
+    """
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class Unreached:
     """Lines that never ran, a handler that a bound always cut off, or a fault without effect."""

@@ -75,7 +75,8 @@ class Tcp(Fault):
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
-        return "TCP connections, which may overlap"
+        limit = "any number" if net.connections == ALL else f"at most {int(net.connections)}"
+        return f"TCP connections, which may overlap ({limit} dialled per peer)"
 
     def slots(self) -> Mapping[SlotName, Value]:
         slots: dict[SlotName, Value] = {}

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.connection_names import opened_connections
+from roamcheck.checker.traces.connection_names import connection_calls, opened_connections
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
@@ -30,6 +30,8 @@ from roamcheck.nodes.interface import NodeState, method_of
 from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
 from .view import Arrow, Row, Table, Topology, TraceView, truncate
+
+LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close"}  # by handler
 
 
 class NetworkPagePresenter(PagePresenter):
@@ -93,9 +95,7 @@ class NetworkPagePresenter(PagePresenter):
         initial = self.trace.connection_names(0).by_end
         # Without a reconnect or a second dial, the two ends of an arrow identify its connection.
         opened = [
-            frozenset(ends[0][:2])
-            for step in self.trace.steps
-            for ends in opened_connections(step.events)
+            frozenset(ends[0][:2]) for step in self.trace.steps for ends in opened_connections(step)
         ]
         pairs = [*{frozenset(end[:2]) for end in initial}, *opened]
         return tuple(map(with_connection, arrows)) if len({*pairs}) < len(pairs) else arrows
@@ -230,13 +230,18 @@ def with_link(row: Row, step: TraceStep) -> Row:
         case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
             return replace(row, link=(a, b), link_label=step.action.removeprefix("connection "))
         # A node changes its own links. Draw a line only if it opens or closes just one connection.
-        case "relink", {"node": node}:
-            slots = LinkSlots.of(step.model)
-            changed = {*slots.connections(step.after)} ^ {*slots.connections(step.before)}
-            if len(ends := [end for end in changed if end.node == node]) == 1:
-                is_up = ends[0] in slots.connections(step.after)
-                label = "connect" if is_up else "close"
-                return replace(row, link=(node, ends[0].peer), is_link_up=is_up, link_label=label)
+        case (("relink" | "learn"), {"node": node}):
+            calls = [*connection_calls(step.events)]
+            # The dialler may have yet to learn of a connection that its peer has accepted.
+            own = [call for call in calls if call[1][0] == node] or calls
+            if len(own) == 1:
+                event, end = own[0]
+                is_up = event != "link_down"
+                names = step.names_after if is_up else step.names_before
+                label = LINK_LABELS[event]
+                if LinkSlots.of(step.model).ends:
+                    label += f" #{names.name(*end)}"
+                return replace(row, link=end[:2], is_link_up=is_up, link_label=label)
     return row
 
 

@@ -45,6 +45,7 @@ class Parts:
         self.channels = links.channels
         requests = (slot for slot, name in enumerate(self.names) if name.startswith("(links of "))
         self.queues = {*links.channels, *links.returns, *links.ended, *requests}
+        self.queues.update(*links.lanes)
         self.known_texts: dict[str, dict[str, str]] = {}  # by a node's identity
 
     def texts(self, slot: Slot, value: Any) -> dict[str, str]:

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple, Protocol
 
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.interface import Model, State
+from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.analysis.handler_code import handler_code
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
@@ -19,6 +20,32 @@ from roamcheck.nodes.values.snapshot import node_class
 from .links import ConnectionEnd, LinkSlots
 
 End = tuple[str, str, int]  # a node, its peer, and the node's own number for the connection
+
+
+class Transition(Protocol):
+    """The part of a `TraceStep` that shows which connections it opens."""
+
+    @property
+    def step(self) -> Step: ...
+
+    @property
+    def model(self) -> Model: ...
+
+    @property
+    def events(self) -> Sequence[Event]: ...
+
+    @property
+    def before(self) -> State: ...
+
+    @property
+    def after(self) -> State: ...
+
+
+class Learned(NamedTuple):
+    """The end of a connection, before and after its node learns of it."""
+
+    provisional: End
+    end: End
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,13 +70,16 @@ class ConnectionNames:
         )
         return ConnectionNames(by_end, readers)
 
-    def after(self, events: Sequence[Event]) -> ConnectionNames:
-        """Return the names after a step that makes these handler calls."""
-        names = self
-        for ends in opened_connections(events):
-            name = max(names.by_end.values(), default=-1) + 1
-            names = replace(names, by_end={**names.by_end, **dict.fromkeys(ends, name)})
-        return names
+    def after(self, step: Transition) -> ConnectionNames:
+        """Return the names after a step. They stay `UNNAMED` outside a trace over tcp."""
+        if self is UNNAMED:
+            return self
+        by_end = dict(self.by_end)
+        if learned := learned_end(step):
+            by_end[learned.end] = by_end[learned.provisional]
+        for ends in opened_connections(step):
+            by_end |= dict.fromkeys(ends, max(by_end.values(), default=-1) + 1)
+        return replace(self, by_end=by_end)
 
     def name(self, node: str, peer: str, number: int) -> int:
         """Return the name of a node's connection. Outside a trace, that is the node's number."""
@@ -63,7 +93,7 @@ class ConnectionNames:
 
     def aside(self, node: str, peer: str, number: int, *, always: bool = False) -> str:
         """Return the node's own number as a remark, if it differs and can be in its state."""
-        matters = always or node in self.readers
+        matters = number >= 0 and (always or node in self.readers)
         differs = self.name(node, peer, number) != number
         return f" ({node} calls it {number})" if matters and differs else ""
 
@@ -95,15 +125,28 @@ def connection_calls(events: Sequence[Event]) -> Iterator[tuple[str, End]]:
         number = arguments[0] if event == "connection" else None
 
 
-def opened_connections(events: Sequence[Event]) -> Iterator[list[End]]:
-    """Yield the ends of each connection that a step opens.
+def announced_ends(step: Transition) -> list[End]:
+    return [end for event, end in connection_calls(step.events) if event in ("link_up", "opened")]
 
-    States would not do: a step can close a connection and give its numbers to a new one.
+
+def learned_end(step: Transition) -> Learned | None:
+    """Return the end that gets its number in this step, although its connection opened earlier."""
+    if step.step.action != "learn" or not (announced := announced_ends(step)):
+        return None
+    before, after = map(LinkSlots.of(step.model).unknown_ends, (step.before, step.after))
+    (provisional,) = {*before} - {*after}
+    return Learned(provisional, announced[0])
+
+
+def opened_connections(step: Transition) -> list[list[End]]:
+    """Return the ends of each connection that a step opens; it opens at most one per pair.
+
+    States alone would not do: a step can close a connection and give its numbers to a new one.
     """
-    accepted: list[End] = []
-    for event, end in connection_calls(events):
-        if event == "link_up":
-            accepted = [end]
-        elif event == "opened":
-            yield [*accepted, end]
-            accepted = []
+    if step.step.action == "learn" or not (announced := announced_ends(step)):
+        return []
+    before, after = map(LinkSlots.of(step.model).unknown_ends, (step.before, step.after))
+    by_pair: dict[frozenset[str], list[End]] = {}
+    for end in (*announced, *(end for end in after if end not in before)):
+        by_pair.setdefault(frozenset(end[:2]), []).append(end)
+    return [*by_pair.values()]

@@ -12,14 +12,13 @@ from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any, Protocol
 
-from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.values.identity import identity, index_of, is_same
 
-from .connection_names import UNNAMED, ConnectionNames
+from .connection_names import UNNAMED, ConnectionNames, Transition, learned_end
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, QueueKey
 from .published import message_data, message_kind
@@ -72,20 +71,11 @@ class TrackedMessage:
         return getattr(self.payload, "message", self.payload)
 
 
-class ExecutedStep(Protocol):
+class ExecutedStep(Transition, Protocol):
     """The part of a `TraceStep` that is needed to follow messages."""
 
     @property
     def number(self) -> int: ...
-
-    @property
-    def step(self) -> Step: ...
-
-    @property
-    def model(self) -> Model: ...
-
-    @property
-    def events(self) -> Sequence[Event]: ...
 
     @property
     def consumed(self) -> Any: ...
@@ -95,14 +85,6 @@ class ExecutedStep(Protocol):
 
     @property
     def names_after(self) -> ConnectionNames: ...
-
-    @property
-    def before(self) -> State:
-        """The state before the step."""
-
-    @property
-    def after(self) -> State:
-        """The state after the step."""
 
 
 def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
@@ -132,7 +114,9 @@ def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str
 def connection_record(message: TrackedMessage) -> dict[str, int | None]:
     if message.connection is None:
         return {}
-    return {"connection": message.connection, "connection_name": message.connection_name}
+    # A receiver that never learns of the connection has no number for it.
+    number = message.connection if message.connection >= 0 else None
+    return {"connection": number, "connection_name": message.connection_name}
 
 
 def sent_message(
@@ -166,6 +150,10 @@ def track_messages(
         consumed = consume_message(slots, executed, in_flight)
         if executed.error is not None:  # the channels are unchanged
             break
+        for old, (_, _, number) in renumbered_queues(executed).items():
+            for message in in_flight:
+                if (message.sender, message.receiver, message.connection) == old:
+                    message.connection = number
         sent = []
         now = executed.number
         for key, removed, added in queue_changes(slots, executed):
@@ -215,6 +203,8 @@ def queue_changes(
     None). The input is the message that the step delivers or loses.
     """
     before, after = slots.queues(executed.before), slots.queues(executed.after)
+    renumbered = renumbered_queues(executed)
+    before = {renumbered.get(key, key): messages for key, messages in before.items()}
     source = slots.source_queue(executed.step, executed.before)
     for key in after | before:
         old, new = before.get(key, []), after.get(key, [])
@@ -223,6 +213,14 @@ def queue_changes(
         common = sum(takewhile(bool, map(is_same, old, new)))  # the length of the common prefix
         old, new = old[common:], new[common:]
         yield key, [*multiset_difference(old, new)], [*multiset_difference(new, old)]
+
+
+def renumbered_queues(executed: ExecutedStep) -> dict[QueueKey, QueueKey]:
+    """Return the new key of the queue whose receiver learns of its connection in this step."""
+    if (learned := learned_end(executed)) is None:
+        return {}
+    node, peer, number = learned.end
+    return {(peer, node, learned.provisional[2]): (peer, node, number)}
 
 
 def discarded_sends(slots: LinkSlots, executed: ExecutedStep) -> Iterator[tuple[str, str, Any]]:

@@ -96,7 +96,7 @@ class TraceStep:
     @property
     def names_after(self) -> ConnectionNames:
         """The trace's names for the tcp connections, with those that this step opens."""
-        return self.names_before.after(self.events)
+        return self.names_before.after(self)
 
     @property
     def message(self) -> Any:
@@ -173,7 +173,7 @@ class Trace:
         steps = []
         for step in self.steps:
             steps.append(replace(step, names_before=names))
-            names = names.after(step.events)
+            names = names.after(step)
         object.__setattr__(self, "steps", tuple(steps))
 
     def connection_names(self, position: int) -> ConnectionNames:

@@ -2,22 +2,37 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from roamcheck.checker.traces.connection_names import ConnectionNames, End
+from roamcheck.checker.traces.connection_names import (
+    ConnectionNames,
+    End,
+    connection_calls,
+    learned_end,
+    opened_connections,
+)
 from roamcheck.checker.traces.elapsed import format_seconds, tick_seconds
-from roamcheck.checker.traces.fates import CUT_OFF, FATE_TEXTS, HELD, discarded_sends, queue_changes
+from roamcheck.checker.traces.fates import (
+    CUT_OFF,
+    FATE_TEXTS,
+    HELD,
+    discarded_sends,
+    multiset_difference,
+    queue_changes,
+)
 from roamcheck.checker.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.traces.trace import TraceStep
-from roamcheck.model.compiler.channels import Ended, Timed
-from roamcheck.model.compiler.dialling import Request, peer_of
+from roamcheck.model.compiler import channels
+from roamcheck.model.compiler.channels import Ended, Opening, Timed
+from roamcheck.model.compiler.dialling import DIALLED, Dial, Request, sends_of
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.time import model_tick
-from roamcheck.model.interface import Model
-from roamcheck.nodes.interface import NodeState
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.interface import Close, NodeState
 
-from .changes import SlotChange, diff_multiset
+from .changes import SlotChange, display_value
 
 DIAL_VERBS = {
     "link_down": "closes its link to",
@@ -49,27 +64,64 @@ def fault_headline(step: TraceStep) -> str | None:
                 return "the partition heals"
             return f"the partition heals; another still blocks {', '.join(map('→'.join, after))}"
         case "disconnect", {"a": a, "b": b}:
+            if len(live_names(step.names_before, step, step.before, a, b)) > 1:
+                return f"{ended_text(step, a, b)} between {a} and {b} breaks"
             # Only a model with tcp has `live` slots.
             noun = "connection" if LinkSlots.of(step.model).live else "link"
             return f"the {noun} between {a} and {b} breaks"
         case "connection timeout", {"a": a, "b": b}:
+            if len(live_names(step.names_before, step, step.before, a, b)) > 1:
+                return f"the connections between {a} and {b} time out"
             return f"the connection between {a} and {b} times out"
+        case "learn", {"node": node, "of": peer} if learned := learned_end(step):
+            name = step.names_before.name(*learned.provisional)
+            if any(event == "opened" for event, _ in connection_calls(step.events)):
+                return f"{node} learns that its dial to {peer} has made connection {name}"
+            return f"{node} accepts connection {name} from {peer}"
         case "notice", {"node": node, "of": peer, "connection": number}:
             name = step.names_before.name(node, peer, int(number))
             aside = step.names_before.aside(node, peer, int(number))
             return f"{node} detects that its connection {name} to {peer} has ended{aside}"
-        case "learn", {"node": node, "of": peer}:
-            return f"{node} learns of a connection to {peer}"
         case "relink", {"node": node}:
-            # The node's requests to open or close links take effect. Each handler call in `events`
-            # is (node, handler, arguments), and its first argument is the peer.
-            dials = " and ".join(
-                f"{DIAL_VERBS[event]} {arguments[0]}"
-                for name, event, arguments in step.events
-                if name == node and event in DIAL_VERBS
-            )
+            dials = " and ".join(dial_phrases(step, node))
             return f"{node} {dials or 'finds its links already as requested'}"
     return None
+
+
+def live_names(names: ConnectionNames, step: TraceStep, state: State, a: str, b: str) -> set[int]:
+    """Return the names of the live connections between two nodes, whichever knows them."""
+    ends = names.ends(LinkSlots.of(step.model), state)
+    return {name for end, name in ends if end.is_live and {end.node, end.peer} == {a, b}}
+
+
+def ended_text(step: TraceStep, a: str, b: str) -> str:
+    """Name the one connection between two nodes that a disconnect ends."""
+    before = live_names(step.names_before, step, step.before, a, b)
+    ended = before - live_names(step.names_after, step, step.after, a, b)
+    return f"connection {min(ended)}" if ended else "a connection"
+
+
+def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
+    """Yield what a node's requests to open or close links bring about in a step."""
+    slots = LinkSlots.of(step.model)
+    held = [end.peer for end in slots.connections(step.before) if end.node == node]
+    # Only the node that closes gets `link_down` in this step.
+    closed = (end for event, end in connection_calls(step.events) if event == "link_down")
+    unaware = {end[:2] for ends in opened_connections(step) for end in ends if end[2] < 0}
+    # Each handler call is (node, handler, arguments), and its first argument is the peer.
+    for name, event, arguments in step.events:
+        if event == "link_up" and (node, name) in unaware:
+            yield f"dials {name}, which accepts before {node} has the answer"
+        if name != node or event not in DIAL_VERBS:
+            continue
+        peer = arguments[0]
+        end = next(closed, None) if event == "link_down" else None
+        if end is not None and held.count(peer) > 1:
+            yield f"closes connection {step.names_before.name(*end)} to {peer}"
+        elif event == "opened" and (peer, node) in unaware:
+            yield f"connects to {peer}, which has yet to accept"
+        else:
+            yield f"{DIAL_VERBS[event]} {peer}"
 
 
 def is_one_way(step: TraceStep) -> bool:
@@ -111,9 +163,14 @@ def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
     for end, name in before:
         if (end.node, end.number, name) not in kept and end[:3] != noticed:
             yield change(end, name, "closes", step.names_before)
+    known = {(end.node, name) for end, name in before}
     for end, name in after:
-        if (end, name) not in before:
-            yield change(end, name, "opens" if end.is_live else "ends unnoticed", step.names_after)
+        if (end, name) in before:
+            continue
+        verb = "opens" if end.is_live else "ends unnoticed"
+        if not end.is_live and (end.node, name) not in known:
+            verb = "opens, but has already ended"
+        yield change(end, name, verb, step.names_after)
 
 
 def message_changes(step: TraceStep) -> Iterator[SlotChange]:
@@ -138,19 +195,36 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
         yield SlotChange(f"{u}→{v}", f"{show(message)} is sent but {cause}")
 
 
-def request_changes(slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
+def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
     """Yield the changes of a queue of link requests, shown as `Close` and `Open`.
 
-    A request lists the peers to close, those to open, and those to close afterwards. Each change
-    has the raw text for JSON and this wording for display.
+    Each change has the raw text for JSON and this wording for display.
     """
+    node = slot.removeprefix("links of ")
 
-    def show(request: Request) -> str:
-        verbs = zip(("Close", "Open", "Close"), request, strict=False)
-        return ", ".join(f"{verb}({peer_of(entry)})" for verb, group in verbs for entry in group)
+    def show(names: ConnectionNames, request: Request) -> str:
+        return ", ".join(dial_text(names, node, dial) for dial in sends_of(request))
 
-    for stored, shown in zip(diff_multiset(old, new), diff_multiset(old, new, show), strict=True):
-        yield SlotChange(slot, stored, shown)
+    removed, added = [*multiset_difference(old, new)], [*multiset_difference(new, old)]
+    gone = [show(step.names_before, request) for request in removed]
+    come = [show(step.names_after, request) for request in added]
+    # The model rewrites a pending request so that it keeps its meaning, which is no change.
+    unchanged = Counter(gone) & Counter(come)
+    for sign, requests, texts in (("−", removed, gone), ("+", added, come)):
+        skipped = unchanged.copy()
+        for request, text in zip(requests, texts, strict=True):
+            if skipped[text]:
+                skipped[text] -= 1
+            else:
+                yield SlotChange(slot, f"{sign} {display_value(request)}", f"{sign} {text}")
+
+
+def dial_text(names: ConnectionNames, node: str, dial: Dial) -> str:
+    if not isinstance(dial, Close):
+        return f"Open({dial.other})"
+    if dial.connection in (None, DIALLED):
+        return f"Close({dial.other})"
+    return f"Close({dial.other}, connection {names.name(node, dial.other, dial.connection)})"
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
@@ -195,9 +269,14 @@ def format_queued(item: Any, show: Callable[[Any], str]) -> str:
     return show(item)
 
 
-def format_unread(connection: Ended, show: Callable[[Any], str]) -> str:
-    unread = ", ".join(format_queued(message, show) for message in connection.messages)
-    return unread or "nothing left to read"
+def format_connection(item: Ended | channels.End | Opening, show: Callable[[Any], str]) -> str:
+    """Format what a slot says about a tcp connection, other than its number."""
+    if isinstance(item, Ended):
+        unread = ", ".join(format_queued(message, show) for message in item.messages)
+        return unread or "nothing left to read"
+    if isinstance(item, Opening):
+        return f"`{'opened' if item.is_dialler else 'link_up'}` is pending"
+    return "ended" if item.peer_number is None else "live"
 
 
 def format_fault_slot(label: str, value: Any, connection_text: Callable[[int], str]) -> str | None:

@@ -15,8 +15,9 @@ from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
-from roamcheck.model.compiler.channels import Ended, payload
+from roamcheck.model.compiler.channels import End, Ended, Opening, payload
 from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.layout import LANE
 from roamcheck.model.compiler.timers import FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
@@ -36,6 +37,7 @@ from .replies import stray_reply_notes
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (
     *("fallen ", "back ", "blocked ", "live ", "ended ", "recovering "),
+    *(LANE, "ends ", "opening "),
     *("(left)", "(crashes)", "(partitions)", "(disconnects)"),
 )
 HEADLINES = {  # by action; the other placeholders are the step's arguments
@@ -48,6 +50,7 @@ HEADLINES = {  # by action; the other placeholders are the step's arguments
     "timeout too early": "{node}: timer {consumed} fires early, while a message is in flight",
     "act": "{node} performs action {consumed}",
     "tell": "{to} receives input {message}",
+    "learn": "{node} learns of a connection to {of}",
     "crash": "{who} crashes",
     "restart": "{who} restarts",
     "lose": "{consumed} from {from} to {to} is lost",
@@ -231,7 +234,7 @@ class NodePresenter(Presenter):
         show = self.format_message if is_channel else self.show
         # This slot queues a node's requests to open or close links.
         if spec.name.startswith("(links of "):
-            return fault_text.request_changes(name, old, new)
+            return fault_text.request_changes(step, name, old, new)
         # Only a slot whose append function is `extend` keeps FIFO order.
         if isinstance(old, tuple) and spec.append is not extend:
             texts = diff_multiset(old, new, show)
@@ -280,10 +283,11 @@ class NodePresenter(Presenter):
             return [f"remaining: {self.budget_text(label.strip('()'), value)}"]
         if isinstance(value, NodeState):
             return self.slot_lines(value)
-        if type(value) is tuple and value and isinstance(value[0], Ended):
+        if type(value) is tuple and value and isinstance(payload(value[0]), Ended | End | Opening):
+            show = self.format_message
             return [
-                f"{connection_text(c.number)}: {fault_text.format_unread(c, self.format_message)}"
-                for c in value
+                f"{connection_text(item.number)}: {fault_text.format_connection(item, show)}"
+                for item in map(payload, value)
             ]
         text = fault_text.format_fault_slot(label, value, connection_text)
         return self.slot_lines(value) if text is None else [text]

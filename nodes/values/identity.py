@@ -83,7 +83,7 @@ class NestingError(ModelError, RecursionError):
     """The stack overflowed while a value was encoded; the caller may know a better reason."""
 
 
-def identity(value: Any) -> str:
+def _identity(value: Any, /) -> str:
     """Return a text that two values of this process share only if they are the same state."""
     global _recent_bytes
     kind = type(value)
@@ -92,12 +92,7 @@ def identity(value: Any) -> str:
     known = _recent.get(id(value))
     if known is not None:
         return known[0]
-    if _quick and (text := _quick.identity(value)):
-        return text
-    try:
-        text = (encoders.get(kind) or _add_encoder(kind))(value)
-    except RecursionError:
-        raise NestingError("a value in the state is nested too deeply; use a flat tuple") from None
+    text = _encode(value)
     # Only the encoding of an immutable value stays valid, so only that is cached.
     if MUTABLE not in text:
         _recent_bytes += len(text) + ENTRY_BYTES
@@ -107,7 +102,15 @@ def identity(value: Any) -> str:
     return text
 
 
-def node_identity(node: Any) -> str:
+def _encode(value: Any) -> str:
+    kind = type(value)
+    try:
+        return (encoders.get(kind) or _add_encoder(kind))(value)
+    except RecursionError:
+        raise NestingError("a value in the state is nested too deeply; use a flat tuple") from None
+
+
+def _node_identity(node: Any, /) -> str:
     """Return `identity`, but ignore the address of a node without `__eq__`, unless a constant."""
     kind: Any = type(node)
     if kind.__eq__ is not object.__eq__:
@@ -155,6 +158,8 @@ def clear_cache() -> None:
     global _recent_bytes
     _recent.clear()
     _recent_bytes = 0
+    if _quick:
+        _quick.clear_cache()
 
 
 def referent(serial: str) -> Any:
@@ -333,10 +338,8 @@ def _sequence(items: Iterable[Any]) -> str:
     return f"({','.join(map(identity, items))})"
 
 
-def encode_tuple(items: tuple[Any, ...]) -> str:
+def _encode_tuple(items: tuple[Any, ...], /) -> str:
     """Return `identity(items)` without caching it, for a tuple that is used only once."""
-    if _quick and (text := _quick.encode_tuple(items)):
-        return text
     for item in items:
         if type(item) not in PLAIN:
             break
@@ -383,8 +386,8 @@ CONTENTS: dict[Any, Encoder] = {
     MappingProxyType: lambda value: _sequence(value) + _sequence(value.values()),
 }
 encoders: dict[type, Encoder] = {  # by exact type; filled on demand
-    tuple: encode_tuple,
-    ExactTuple: encode_tuple,
+    tuple: _encode_tuple,
+    ExactTuple: _encode_tuple,
     frozenset: _frozenset,
     float: _float,
     bytes: repr,
@@ -394,19 +397,29 @@ encoders: dict[type, Encoder] = {  # by exact type; filled on demand
     BuiltinFunctionType: lambda value: "builtin" + _sequence((value.__name__, value.__self__)),
     partial: lambda value: _reference(value) + _sequence((value.func, value.args, value.keywords)),
 }
+# These three run many times for each call of a handler. So the native code replaces them, instead
+# of being called by them.
+identity = _identity
+node_identity = _node_identity
+encode_tuple = _encode_tuple
 _quick = None
 if native.is_built():
     from roamcheck.native.extension import QuickEncoder
 
     _quick = QuickEncoder(
-        recent=_recent,
         encoders=encoders,
         shapes=_shapes,
         dict_records=_dict_records,
         set_encoder=_frozenset,
+        encode_any=_encode,
+        encode_any_node=_node_identity,
+        encode_any_tuple=_encode_tuple,
         max_bytes=CACHE_BYTES,
         entry_bytes=ENTRY_BYTES,
     )
+    identity = _quick.identity
+    node_identity = _quick.node_identity
+    encode_tuple = _quick.encode_tuple
 
 
 def _add_encoder(kind: type) -> Encoder:

@@ -219,7 +219,22 @@ def test_random_values_are_encoded_and_compared_as_in_python(monkeypatch):
     pairs = [*zip(values, others, strict=True), *zip(values, others[1:], strict=False)]
     native_results = encodings(values), [identity.is_copy(*pair) for pair in pairs]
     monkeypatch.setattr(identity, "_quick", None)
+    for name in ("identity", "node_identity", "encode_tuple"):
+        monkeypatch.setattr(identity, name, getattr(identity, f"_{name}"))
     assert native_results == (encodings(values), [identity.is_copy(*pair) for pair in pairs])
+
+
+@pytest.mark.parametrize("count", [900, 45_000])  # the latter overflows the cache
+def test_cached_encodings_belong_to_their_values_and_are_forgotten(count):
+    entries = [Entry(number, 0) for number in range(count)]
+    identity.clear_cache()
+    texts = [*map(identity.identity, entries)]
+    assert len(set(texts)) == count
+    assert [*map(identity.identity, entries[-900:])] == texts[-900:]
+    for entry in entries:
+        vars(entry)["a"] = 1
+    identity.clear_cache()
+    assert set(texts).isdisjoint(map(identity.identity, reversed(entries)))
 
 
 def test_common_values_need_no_python_method(monkeypatch):

@@ -7,7 +7,7 @@ a set is no difference. The tables only guide the walk, towards transitions that
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from operator import is_
@@ -173,17 +173,17 @@ class Lockstep:
             self.disagree("whether the last step is enabled", "enabled", "disabled")
         self.disabled_on[index] = inputs
 
-    def in_order_of_interest(self, row: Row, successors: dict[int, list[Row]]) -> list[int]:
-        """Return the enabled steps in random order: new transitions first, and self-loops last."""
-
-        def rank(index: int) -> tuple[bool, bool]:
-            rows = successors[index]
-            is_known = all(transition_key(index, row, after) in self.taken for after in rows)
-            return is_known, is_known and rows == [row]
-
+    def in_order_of_interest(self, row: Row, successors: dict[int, list[Row]]) -> Iterator[int]:
+        """Yield the enabled steps in random order: new transitions first, and self-loops last."""
         indices = [*successors]
         self.executor.rng.shuffle(indices)
-        return sorted(indices, key=rank)
+        known = []
+        for index in indices:  # lazily, since the first step is usually the only one needed
+            if all(transition_key(index, row, after) in self.taken for after in successors[index]):
+                known.append(index)
+            else:
+                yield index
+        yield from sorted(known, key=lambda index: successors[index] == [row])
 
     def take(self, state: State, index: int) -> State | None:
         """Take a step, and record it. Return None if it is disabled."""

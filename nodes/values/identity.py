@@ -399,9 +399,9 @@ encoders: dict[type, Encoder] = {  # by exact type; filled on demand
 }
 # These three run many times for each call of a handler. So the native code replaces them, instead
 # of being called by them.
-identity = _identity
-node_identity = _node_identity
-encode_tuple = _encode_tuple
+identity: Encoder = _identity
+node_identity: Encoder = _node_identity
+encode_tuple: Callable[[tuple[Any, ...]], str] = _encode_tuple
 _quick = None
 if native.is_built():
     from roamcheck.native.extension import QuickEncoder

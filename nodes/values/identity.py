@@ -11,6 +11,7 @@ process. Control characters mark the special parts of an encoding; strings have 
 
 from __future__ import annotations
 
+import copyreg
 import gc
 import re
 import sys
@@ -420,6 +421,12 @@ if native.is_built():
     identity = _quick.identity
     node_identity = _quick.node_identity
     encode_tuple = _quick.encode_tuple
+    # Spark pickles closures with the globals that they use, which may be these methods.
+    copyreg.pickle(QuickEncoder, lambda _: (_native_encoder, ()))
+
+
+def _native_encoder() -> Any:
+    return _quick
 
 
 def _add_encoder(kind: type) -> Encoder:

@@ -3,6 +3,7 @@
 import dataclasses
 import datetime
 import enum
+import pickle
 import sys
 import threading
 from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
@@ -235,6 +236,10 @@ def test_cached_encodings_belong_to_their_values_and_are_forgotten(count):
         vars(entry)["a"] = 1
     identity.clear_cache()
     assert set(texts).isdisjoint(map(identity.identity, reversed(entries)))
+
+
+def test_the_native_encoder_can_be_pickled():
+    assert pickle.loads(pickle.dumps(identity.identity)) == identity.identity
 
 
 def test_common_values_need_no_python_method(monkeypatch):

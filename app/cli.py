@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import re
 import sys
 import traceback
@@ -14,7 +15,7 @@ import click
 
 from roamcheck import __version__
 from roamcheck.app.output import GuardedStream, OutputError, print_message
-from roamcheck.checker.engines.collector import collect_rarely
+from roamcheck.checker.engines.collector import collect_rarely, exempt_imports
 from roamcheck.checker.interrupts import install_signal_handlers
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import RoamcheckError
@@ -81,6 +82,8 @@ def main() -> None:
     # Make garbage collection rare for `check`, before its modules are imported.
     if sys.argv[1:2] == ["check"]:
         collect_rarely()
+        # Importing NumPy starts a thread per core, and each would spin for 2**26 cycles or more.
+        os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
     stdout = GuardedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
     sys.stderr = cast(TextIO, GuardedStream(sys.stderr, is_optional=True))
@@ -158,6 +161,7 @@ class LazyGroup(click.Group):
         module, attribute, _ = COMMANDS[name]
         command = getattr(import_module(f"roamcheck.app.commands.{module}"), attribute)
         assert isinstance(command, click.Command)
+        exempt_imports()
         return command
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:

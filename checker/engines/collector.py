@@ -33,3 +33,9 @@ def collect_rarely() -> None:
     """Tune the collector for a process that exits after its searches, without freeing the last."""
     gc.set_threshold(COMMAND_THRESHOLD)
     atexit.register(gc.freeze)  # so that the collection at exit skips the tables
+
+
+def exempt_imports() -> None:
+    """Keep later collections away from the loaded modules, which stay until the process exits."""
+    if gc.get_threshold()[0] == COMMAND_THRESHOLD:  # not in a program that merely calls a command
+        gc.freeze()

@@ -225,7 +225,8 @@ def test_random_values_are_encoded_and_compared_as_in_python(monkeypatch):
     assert native_results == (encodings(values), [identity.is_copy(*pair) for pair in pairs])
 
 
-@pytest.mark.parametrize("count", [900, 45_000])  # the latter overflows the cache
+# The larger count overflows the cache.
+@pytest.mark.parametrize("count", [900, pytest.param(45_000, marks=pytest.mark.integration)])
 def test_cached_encodings_belong_to_their_values_and_are_forgotten(count):
     entries = [Entry(number, 0) for number in range(count)]
     identity.clear_cache()

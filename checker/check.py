@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from time import monotonic
+from typing import NoReturn
 
+from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 
@@ -17,14 +19,16 @@ from .engines import dispatch
 from .engines.dispatch import Observer
 from .engines.memoized.engine import MemoizedSearch
 from .engines.symmetry.applicability import option_obstacle
+from .loading.network_builder import ChangeScale
 from .options import EngineOptions
+from .refinement import Refinement
 from .result import PropertyResult, Result
 from .system import ExcludeFailure, ModelBuilder, System
 from .traces.early import Announcer, EarlyViolation, ViolationListener
 from .traces.kept import aborted_search, casts_doubt, with_findings
-from .traces.replay import build_trace
+from .traces.widened import ImpossibleTiming, confirmed_trace
 from .verdicts.exit_code import ExitCode
-from .verdicts.failures import NO_EXCEPTION, is_handler_failure
+from .verdicts.failures import NO_EXCEPTION, UserCodeError, is_handler_failure
 from .verdicts.findings import Findings, path_to_failure, record_failure
 from .verdicts.stats import Stats
 from .verdicts.unreached import Caveat, Unreached
@@ -36,6 +40,8 @@ from .verdicts.verdict import (
     Counterexample,
     Exploration,
     Holds,
+    Mistimed,
+    Progress,
     Reachable,
     Unknown,
     Unreachable,
@@ -45,6 +51,10 @@ from .verdicts.verdict import (
 )
 
 MAX_STATES_TO_SHORTEN = 1_000_000
+# A widened search may be cut short for a finer scale once it has this many states. A smaller one
+# runs to its end, which decides the other properties.
+STATES_BEFORE_REFINING = 20_000
+VALUES_BEFORE_GROWTH_TEST = 10_000  # of slots
 PAST_FAILURE = f"{NO_EXCEPTION} is violated; Ctrl-C or --first reports it without searching further"
 
 
@@ -82,6 +92,7 @@ def check_system(
         check.announcer = Announcer(builder, check.findings, on_violation, engine)
     if choose_merging:
         builder.merge_dict_orders(check.is_local)
+    builder.allow_widening()
     # The argument says why this engine or these options rule out symmetry; None if they do not.
     builder.allow_symmetry(option_obstacle(engine, options))
     if diagnoses:
@@ -106,6 +117,10 @@ class Check:
     earlier: Result | None = None  # what the attempts that ended in an exception have found
     findings: Findings = field(default_factory=Findings)  # the paths of all searches
     announcer: Announcer | None = None  # None if nobody wants violations before the result
+    refinement: Refinement = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.refinement = Refinement(self.builder)
 
     @property
     def is_local(self) -> bool:
@@ -121,7 +136,7 @@ class Check:
         ):
             self.began = monotonic()
             try:
-                return self.builder.with_model(self.attempt)
+                return self.refinement.completed(self.builder.with_model(self.attempt))
             except (KeyboardInterrupt, MemoryError, RoamcheckError) as cause:
                 if (result := self.result_so_far(cause)) is None:
                     raise
@@ -142,15 +157,16 @@ class Check:
 
     def confirm_findings(self) -> Result | None:
         """Return a result of the recorded paths alone; None if they cannot be confirmed."""
-        if not self.findings.found:
+        if not self.findings.found and not self.refinement.settled:
             return None
         try:
             # The deferred guards come first, since `with_model` accepts the globals as they are.
             with suppress(RebuildModel), self.builder.system.imports():
                 self.builder.verify()
-            return self.builder.with_model(
+            result = self.builder.with_model(
                 lambda model: self.result_of(model, aborted_search(self.findings, model))
             )
+            return self.refinement.completed(result)
         except (KeyboardInterrupt, MemoryError, RoamcheckError):
             return None
 
@@ -162,24 +178,28 @@ class Check:
         there, and calls this method again.
         """
         searches: list[MemoizedSearch] = []
-        if self.announcer is not None:
-            self.findings.listener = partial(self.announce, self.announcer, model)
+        watch = None if self.refinement.scale is None else WideningWatch(self, model)
+        is_awaited = self.announcer is not None or watch is not None
+        self.findings.listener = partial(self.announce, watch, model) if is_awaited else None
         watched = self.findings.watch(model)
         watched = replace(watched, hints=replace(watched.hints, keep_tables=searches.append))
-        exploration = dispatch.explore(
-            self.builder, watched, self.engine, self.options, self.progress, **self.resources
-        )
-        record_failure(watched, exploration.failed)
-        try:
-            latest = self.result_of(model, exploration)
-        except RebuildModel:
-            dispatch.discard_checkpoint(self.options)  # its step indices belong to the old model
-            raise
+        progress = self.progress if watch is None else watch.observe
+        with self.retrying_exactly():
+            exploration = dispatch.explore(
+                self.builder, watched, self.engine, self.options, progress, **self.resources
+            )
+            record_failure(watched, exploration.failed)
+            with self.discarding_checkpoint():
+                latest = self.result_of(model, exploration)
         result = latest if self.earlier is None else combine(self.earlier, latest)
         error = self.error_to_exclude(latest)
         if error is None:
             # The audit needs the tables and memoized calls, which go when this method returns.
-            return audited(result, self.builder, next(iter(searches), None), self.options.audit)
+            result = audited(result, self.builder, next(iter(searches), None), self.options.audit)
+            is_final = result.stats.interrupted or result.exit_code is ExitCode.DISAGREES
+            if not is_final and (scale := self.next_scale(latest)) is not None:
+                self.restart(scale, result)
+            return result
         self.builder.verify()  # `result` may turn out to be the final one
         if self.announcer is not None:
             # The next model prunes the steps that raise, so these traces will not replay on it.
@@ -192,12 +212,62 @@ class Check:
         self.earlier = result
         raise ExcludeFailure(error)
 
-    def announce(self, announcer: Announcer, model: Model, is_urgent: bool) -> None:
+    def announce(self, watch: WideningWatch | None, model: Model, is_urgent: bool) -> None:
+        with self.discarding_checkpoint():
+            if self.announcer is not None:
+                self.announcer.announce(model, is_urgent)
+            if watch is not None:
+                watch.examine(is_urgent)
+
+    @contextmanager
+    def discarding_checkpoint(self) -> Iterator[None]:
+        """Drop the checkpoint if the block requests a rebuild: it has the old step indices."""
         try:
-            announcer.announce(model, is_urgent)
+            yield
         except RebuildModel:
-            dispatch.discard_checkpoint(self.options)  # its step indices belong to the old model
+            dispatch.discard_checkpoint(self.options)
             raise
+
+    def next_scale(self, result: Result) -> Scale | None:
+        """Return the scale on which to repeat a widened search, or None if its result is final."""
+        refinement = self.refinement
+        if refinement.scale is None:
+            return None
+        known = refinement.completed(result)
+        if self.options.first and known.exit_code is ExitCode.VIOLATED:
+            return None
+        if (scale := refinement.next_scale(result)) is not None:
+            return scale
+        limit = self.options.max_states
+        is_at_limit = limit is not None and result.stats.states >= limit
+        # A checkpoint is kept for a search with a higher limit.
+        if is_at_limit and not result.stats.complete and self.options.checkpoint is None:
+            # Widening adds executions, which may outweigh the ticks that it saves.
+            return refinement.scale_without_growth() or refinement.affordable_exact()
+        return None
+
+    def restart(self, scale: Scale, result: Result) -> NoReturn:
+        """Keep what `result` has decided, and search again on `scale`."""
+        # `earlier` keeps its exceptions, whose names the next search uses for further ones.
+        if self.earlier is not None:
+            kept = {name: prop for name, prop in result.properties.items() if not prop.failure}
+            result = replace(result, properties=kept)
+        with self.discarding_checkpoint():
+            self.refinement.restart(scale, result)
+
+    @contextmanager
+    def retrying_exactly(self) -> Iterator[None]:
+        """Search on exact ticks if a property or move raises: no real run may get that far."""
+        try:
+            yield
+        except Exception as error:
+            is_own = isinstance(error, RebuildModel | RoamcheckError | MemoryError)
+            if self.refinement.scale is None or (is_own and not isinstance(error, UserCodeError)):
+                raise
+            if (scale := self.refinement.affordable_exact()) is None:
+                raise
+            dispatch.discard_checkpoint(self.options)
+            raise ChangeScale(scale) from None
 
     def error_to_exclude(self, result: Result) -> BaseException | None:
         """Return the exception that ended a search, if another search should go past it.
@@ -254,6 +324,40 @@ class Check:
         options = EngineOptions(MAX_STATES_TO_SHORTEN, reduce=False)
         model = replace(model, properties=())
         return dispatch.explore(self.builder, model, self.engine, options, self.progress)
+
+
+@dataclass
+class WideningWatch:
+    """Ends a long search of a widened model as soon as it is known to need a finer scale."""
+
+    check: Check
+    model: Model
+    states: int = 0  # these two as last observed
+    values: int = 0
+    examined: int = 0  # how many findings
+    has_tested_growth: bool = False
+
+    def observe(self, progress: Progress) -> None:
+        self.states = progress.states
+        self.values = progress.values
+        if self.check.progress is not None:
+            self.check.progress(progress)
+
+    def examine(self, is_urgent: bool) -> None:
+        """Raise ChangeScale if need be. The search must be paused."""
+        check = self.check
+        scale = None
+        if is_urgent or self.states >= STATES_BEFORE_REFINING:
+            found = check.findings.found
+            scale = check.refinement.scale_without_paths(found[self.examined :], self.model)
+            self.examined = len(found)
+        is_growing = self.values >= VALUES_BEFORE_GROWTH_TEST
+        if scale is None and is_growing and not self.has_tested_growth:
+            self.has_tested_growth = True
+            scale = check.refinement.scale_without_growth()
+        if scale is not None:
+            so_far = aborted_search(check.findings, self.model)
+            check.restart(scale, check.result_of(self.model, so_far))
 
 
 def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
@@ -314,7 +418,10 @@ def make_result(
         path = path_of(verdict)
         if path is not None and model is not None:
             try:
-                trace = build_trace(system, model, path, name, engine=engine, seed=seed)
+                trace = confirmed_trace(system, model, path, name, engine=engine, seed=seed)
+            except ImpossibleTiming as impossible:
+                why = f"no finer tick was in reach; for the path found, {impossible.conflict}"
+                verdict = Mistimed(why, impossible.conflict, path.length)
             except ReplayMismatch as mismatch:
                 verdict = Unknown(f"the engine's counterexample does not replay: {mismatch}")
                 disagreements.append(f"{name}: {verdict.why}")

@@ -25,6 +25,7 @@ from .verdicts.unreached import Caveat, DroppedDial, Unreached, unreached_lines
 from .verdicts.verdict import (
     Holds,
     HoldsWithin,
+    Mistimed,
     NotApplicable,
     Reachable,
     Unknown,
@@ -40,6 +41,7 @@ STATUSES: dict[type, str] = {
     Violated: "violated",
     HoldsWithin: "holds-within",
     Unknown: "unknown",
+    Mistimed: "unknown",
     NotApplicable: "not-applicable",
     Reachable: "comes-about",
     Unreachable: "never",

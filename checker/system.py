@@ -229,6 +229,10 @@ class ModelBuilder(ABC):
         """Use the declared symmetry, unless `obstacle` says why the search cannot."""
         return
 
+    def allow_widening(self) -> None:
+        """Let a timed model round its durations outwards; see `checker/refinement.py`."""
+        return
+
     def record_reach(self) -> None:
         """Record what the steps reach, for `unreached`."""
         return

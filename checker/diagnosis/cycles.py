@@ -22,7 +22,7 @@ from typing import Any
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.traces.elapsed import is_tick
-from roamcheck.checker.traces.replay import execute_step
+from roamcheck.checker.traces.replay import Execution, execute_step
 from roamcheck.checker.traces.trace import TraceStep
 from roamcheck.checker.traces.wording.presenter import NodePresenter
 from roamcheck.checker.verdicts.diagnosis import GrowingCycle
@@ -77,6 +77,7 @@ class Budget:
 class Candidate:
     """A cycle that has grown something for a few rounds."""
 
+    stem: Execution  # the path to its first state
     steps: tuple[int, ...]
     states: list[State]  # before each round, and after the last
     part: GrownPart
@@ -117,6 +118,7 @@ class CycleSearch:
         self.run_length = 0  # of the current run
         self.has_open_run = False  # whether a run or a cycle was given up before its end
         self.bounded: set[tuple[frozenset[int], str]] = set()  # the keys of cycles that ended
+        self.growth: Execution | None = None  # some rounds of the cycle that `run` has returned
 
     def run(self) -> tuple[GrowingCycle | None, int]:
         """Return a growing cycle if there is one, and the number of runs if all of them ended."""
@@ -230,7 +232,9 @@ class CycleSearch:
             return None
         if (part := self.grown(states)) is None:
             return None
-        found = Candidate(loop, states, part, self.is_endless(loop, states))
+        initial = self.model.initial_states.index(self.tables.state(rows[0]))
+        stem = Execution(tuple(steps[: middle + offset]), initial)
+        found = Candidate(stem, loop, states, part, self.is_endless(loop, states))
         return found if found.is_endless or found.key not in self.bounded else None
 
     def pump(self, loop: Sequence[int], states: list[State], rounds: int, budget: Budget) -> bool:
@@ -289,6 +293,8 @@ class CycleSearch:
         if part is None:
             self.bounded.add(candidate.key)
             return None
+        rounds = candidate.steps * min(len(states) - 1, MIN_ROUNDS)
+        self.growth = replace(candidate.stem, steps=candidate.stem.steps + rounds)
         steps = self.executed(candidate.steps, states[0])
         return GrowingCycle(
             part=part.name,

@@ -9,14 +9,18 @@ from math import inf
 from time import monotonic, process_time
 
 from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.loading.network_builder import BuildableNetwork
 from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.result import Result
 from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.text import escape_controls, wrap_words
+from roamcheck.checker.traces.timing import Conflict
+from roamcheck.checker.traces.widened import ImpossibleTiming, confirmed_trace
 from roamcheck.checker.verdicts.diagnosis import Diagnosis, limit_text
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RoamcheckError
 
 from .deadline import Deadline, OutOfTime
@@ -70,6 +74,27 @@ def diagnose(
         raise
     except (RoamcheckError, MemoryError):  # in states that the search may never have reached
         return Diagnosis()
+
+
+def impossible_growth(system: BuildableNetwork) -> Conflict | None:
+    """Look for a growing cycle in a widened model. If real time rules it out, return why."""
+    from .cycles import Budget, CycleSearch
+
+    budget = Budget(MIN_SAMPLE_STEPS, Deadline(inf))
+
+    def execute_growth(model: Model) -> None:
+        search = CycleSearch(model, system.network, budget)
+        search.run()
+        if search.growth is not None:
+            confirmed_trace(system, model, search.growth, engine="")
+
+    try:
+        replace(system, merges_dicts=False).with_model(execute_growth)
+    except ImpossibleTiming as impossible:
+        return impossible.conflict
+    except (RoamcheckError, MemoryError):  # as in `diagnose`
+        pass
+    return None
 
 
 @dataclass

@@ -24,7 +24,7 @@ from roamcheck.checker.traces.replay import replay_recording, starts_in
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.model import formats
 from roamcheck.model.compiler.faults.connections import LANES
-from roamcheck.model.compiler.faults.time import TICK_DIVIDES
+from roamcheck.model.compiler.faults.ticks import TICK_DIVIDES, Scale
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
@@ -311,7 +311,10 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
     order is part of the state. Step indices and states depend on them.
     """
     learned = [EXPLICIT if inputs.get("explicit_duplicates") else PERSISTENT]
-    if tick := inputs.get("tick_microseconds"):
+    tick = inputs.get("tick_microseconds")
+    if tick and (horizon := inputs.get("horizon_ticks")):
+        system = system.with_branch_limits(Scale(tick, horizon).as_limits())
+    elif tick:
         learned.append(f"{TICK_DIVIDES}{tick}")
     if system.network.blueprints():
         from roamcheck.model.classes.merging import KEEPS_ORDER

@@ -27,6 +27,7 @@ from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.cut_offs import CutOffs
 from roamcheck.model.compiler.execution import DiallingDetected
+from roamcheck.model.compiler.faults.ticks import MAY_WIDEN, Scale, scale_of
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -62,6 +63,14 @@ if TYPE_CHECKING:
 RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
 
 
+class ChangeScale(RebuildModel):
+    """Search again with another unit of time."""
+
+    def __init__(self, scale: Scale) -> None:
+        super().__init__(scale)
+        self.scale = scale
+
+
 @dataclass(frozen=True, repr=False)
 class BuildableNetwork(System):
     """The part of a `NetworkSystem` that decides which model is built from it."""
@@ -73,6 +82,11 @@ class BuildableNetwork(System):
     excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
     # Why `Network.symmetric` is not used; None if it is.
     symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
+
+    @property
+    def scale(self) -> Scale | None:
+        """The unit in which the model counts time; None if it is not timed."""
+        return None if self.network.latency is None else scale_of(self.network, self.branch_limits)
 
     def builder(self) -> NetworkBuilder:
         return NetworkBuilder(self)
@@ -134,8 +148,8 @@ class NetworkBuilder(ModelBuilder):
         """Replace the system by one whose model will not raise `reason` again.
 
         The reasons are: a step has more outcomes than its limit, a node opens or closes a link
-        ("dialling"), the declared symmetry cannot be used, or the steps that raise at some place
-        are to be pruned.
+        ("dialling"), the declared symmetry cannot be used, time needs another scale, or the steps
+        that raise at some place are to be pruned.
         """
         system = self.system
         match reason:
@@ -147,6 +161,8 @@ class NetworkBuilder(ModelBuilder):
                     return  # the states stay valid, so the engines keep their tables
             case DiallingDetected():
                 self.system = system.with_branch_limits({RELINKS: 1})
+            case ChangeScale(scale=scale):
+                self.system = system.with_branch_limits(scale.as_limits())
             case SymmetryUnavailable():
                 self.system = replace(system, symmetry_obstacle=str(reason))
             case ExcludeFailure(error=error):
@@ -238,6 +254,10 @@ class NetworkBuilder(ModelBuilder):
             self.system = replace(
                 self.system, merges_dicts=merges, excluded_failures=(), branch_limits={}
             )
+
+    def allow_widening(self) -> None:
+        if self.system.network.latency is not None:
+            self.system = self.system.with_branch_limits({MAY_WIDEN: 1})
 
     def record_reach(self) -> None:
         initial = self.system.network.initial_nodes()

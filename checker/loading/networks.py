@@ -20,6 +20,7 @@ from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.model import formats
 from roamcheck.model.compiler.budget import FaultBudget, key_label
 from roamcheck.model.compiler.faults.registry import fault_model
+from roamcheck.model.compiler.faults.ticks import without_widening
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -168,9 +169,9 @@ class NetworkSystem(BuildableNetwork):
         )
 
     def without_capacity(self) -> Self:
-        """Return the system with unbounded channels."""
+        """Return the system with unbounded channels and exact durations."""
         if self.network.capacity == ALL:
-            return self
+            return replace(self, branch_limits=without_widening(self.branch_limits))
         validate_keywords(self.network)
         return self.assuming(capacity=ALL)
 
@@ -229,6 +230,8 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
         inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
     if (tick := model_tick(trace.model)) is not None:
         inputs["tick_microseconds"] = tick
+    if system.scale is not None and system.scale.is_widened:
+        inputs["horizon_ticks"] = system.scale.horizon
     # The source locations of the exceptions whose steps the search pruned.
     if system.excluded_failures:
         inputs["excluded_failures"] = system.excluded_failures

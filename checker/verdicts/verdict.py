@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, Property, PropertyKind, Step
 from roamcheck.nodes.violation import Violation
 
 from .exit_code import ExitCode as ExitCode
+
+if TYPE_CHECKING:
+    from roamcheck.checker.traces.timing import Conflict
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +76,14 @@ class Unknown:
     """Neither proved nor refuted."""
 
     why: str
+
+
+@dataclass(frozen=True, slots=True)
+class Mistimed(Unknown):
+    """The only path found, of `length` steps through a widened model, has no real times."""
+
+    conflict: Conflict
+    length: int
 
 
 @dataclass(frozen=True, slots=True)

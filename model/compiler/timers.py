@@ -12,7 +12,9 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import memoize
 
 from .execution import Outcome
+from .faults.ticks import is_widened
 from .layout import Accesses, Channel, NodeLayout
+from .network_layout import NetworkLayout
 from .steps import Cost, SlotValues, StepFactory
 
 TIMER_CACHE_SIZE = 1_000  # states of one node
@@ -44,16 +46,21 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
     A node's `clocks` hold (timer, ticks until it may fire, ticks until it must). Time cannot pass
     while an urgent outcome is possible.
     """
+    layout = factory.layout
+    flips_keys = isinstance(layout, NetworkLayout) and is_widened(layout.branch_limits)
 
     def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
         ready = [(name, latest) for name, earliest, latest in slots[node].clocks if not earliest]
         if not ready:
             yield Disabled(f"a timer of {node} has run for its minimum duration")
         for name, latest in ready:
-            for outcome in expire(factory.layout, slots, node, name):
-                yield outcome._replace(is_urgent=not latest)
+            # A widened timer may be ready at all times although the real one never is, because it
+            # is restarted in time. With a key that each tick flips, fairness does not force it.
+            key = FlippedName(name) if flips_keys and latest % 2 else name
+            for outcome in expire(layout, slots, node, name):
+                yield outcome._replace(fairness_key=key, is_urgent=not latest)
 
-    accesses = factory.layout.handler_accesses(node)
+    accesses = layout.handler_accesses(node)
     arguments = (("node", node),)
     return factory.make_steps("timeout", arguments, StepKind.PROTOCOL, act, accesses, serves=node)
 

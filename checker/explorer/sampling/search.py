@@ -15,6 +15,7 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.interrupts import defer_interrupts
 from roamcheck.checker.options import SamplingOptions
+from roamcheck.checker.refinement import Refinement
 from roamcheck.checker.result import Discovery, Result
 from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.storage.files import require_writable_folder
@@ -55,13 +56,23 @@ def search_system(
         return make_result(builder, options.strategy, None, {}, Stats(sampling=options))
     if options.database is not None:
         prepare_database(options.database)
+    builder.allow_widening()
+    refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
         announcer = Announcer(builder, Findings(), on_violation, options.strategy, options.seed)
+    search = partial(search_model, builder, options, progress, announcer, Memory(), monotonic())
+
+    def attempt(model: Model) -> Result:
+        result = search(model)
+        is_late = options.seconds is not None and result.stats.seconds >= options.seconds
+        scale = None if is_late or result.stats.interrupted else refinement.next_scale(result)
+        if scale is not None:
+            refinement.restart(scale, result)
+        return refinement.completed(result)
+
     # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
-    result = builder.with_model(
-        partial(search_model, builder, options, progress, announcer, Memory(), monotonic())
-    )
+    result = builder.with_model(attempt)
     if result.stats.interrupted or not result.traces or not options.compare:
         return result
     lengths = builder.with_model(partial(shortest_lengths, result.traces, options.compare))

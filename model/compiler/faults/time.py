@@ -1,8 +1,8 @@
 """Timed mode: timers, messages and link requests count down in ticks. There is no global clock.
 
-The tick is the greatest common divisor of all durations. All bounds are closed, so integer time
-reaches the same node states as real time (digitization). The tick step appends to each timed slot,
-which ages itself, so that its memo tables stay small. Guards make it wait for overdue events.
+All bounds are closed and whole numbers of ticks (see `ticks.py`), so integer time reaches the same
+node states as real time (digitization). The tick step appends to each timed slot, which ages
+itself, so that its memo tables stay small. Guards make it wait for overdue events.
 """
 
 from __future__ import annotations
@@ -32,16 +32,22 @@ from roamcheck.model.interface import (
     Value,
 )
 from roamcheck.model.network import Network
-from roamcheck.nodes.errors import HandlerError, ModelError
+from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.recording import LINK_DOWN
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
 from .base import Append, Fault
-
-MAX_TICKS = 10_000  # in one duration
-TICK_DIVIDES = "the tick divides "  # with a number of microseconds, a key of the branch limits
+from .ticks import (
+    FEW_TICKS,
+    LONGEST,
+    NO_DEADLINE,
+    TICK_AT_MOST,
+    TICK_DIVIDES,
+    may_coarsen,
+    scale_of,
+)
 
 
 class Signal(Enum):
@@ -49,16 +55,6 @@ class Signal(Enum):
 
 
 TICK = Signal.TICK  # appended to a slot to let one tick pass
-
-
-def tick_length(net: Network, branch_limits: Iterable[str]) -> int:
-    """Return the tick in microseconds, given the durations that have been seen so far.
-
-    It is the greatest common divisor of the latency bounds and of the numbers that earlier searches
-    recorded in `branch_limits`, as keys that begin with TICK_DIVIDES.
-    """
-    seen = (key.removeprefix(TICK_DIVIDES) for key in branch_limits if key.startswith(TICK_DIVIDES))
-    return gcd(*parse_duration(net.latency, "latency", is_maximum=True), *map(int, seen))
 
 
 def model_tick(model: Model) -> int | None:
@@ -71,9 +67,12 @@ def model_tick(model: Model) -> int | None:
 class Time(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
-        # The tick is in microseconds, and the latency is (min, max) in ticks.
-        self.tick = tick_length(self.net, layout.branch_limits)
-        self.latency = self.in_ticks(self.net.latency, "latency", is_maximum=True)
+        self.scale = scale_of(self.net, layout.branch_limits)
+        self.tick = self.scale.tick  # in microseconds
+        self.may_coarsen = may_coarsen(layout.branch_limits)
+        latency = parse_duration(self.net.latency, "latency", is_maximum=True)
+        self.require_scale_for(*latency)
+        self.latency = self.scale.rounded(*latency)  # in ticks
 
     @staticmethod
     def is_used(net: Network) -> bool:
@@ -82,24 +81,26 @@ class Time(Fault):
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         latency = format_microseconds(*parse_duration(net.latency, "latency", is_maximum=True))
-        return f"latency {latency}, tick {format_microseconds(tick_length(net, branch_limits))}"
+        return f"latency {latency}, {scale_of(net, branch_limits)}"
 
-    def in_ticks(self, duration: object, name: str, is_maximum: bool = False) -> tuple[int, int]:
-        """Return (earliest, latest). Requests a rebuild if the duration needs a finer tick.
-
-        `duration` is seconds or (min, max). With `is_maximum`, one number means a range from 0.
-        `name` is for error messages.
-        """
-        low, high = parse_duration(duration, name, is_maximum)
-        if (finer := gcd(self.tick, low, high)) != self.tick:
+    def require_scale_for(self, low: int, high: int) -> None:
+        """Request a rebuild if a range of microseconds needs a finer tick, or a coarser one."""
+        if not self.scale.is_widened and (finer := gcd(self.tick, low, high)) != self.tick:
             # The key carries the finer tick to the next build; the limit of 1 is not used.
             raise BranchLimitExceeded(1, f"{TICK_DIVIDES}{finer}")
-        if high > MAX_TICKS * self.tick:
-            raise ModelError(
-                f"{name} lasts {high // self.tick:,} ticks of {format_microseconds(self.tick)}, but"
-                f" at most {MAX_TICKS:,} are allowed; use rounder numbers"
-            )
-        return low // self.tick, high // self.tick
+        if self.may_coarsen and high > FEW_TICKS * self.tick:
+            raise BranchLimitExceeded(high, LONGEST)
+
+    def start_timer(
+        self, node: str, name: str, duration: object, has_fired: bool
+    ) -> tuple[str, int, int]:
+        """Return a new clock. `has_fired` says that the timer starts again in its own timeout."""
+        low, high = parse_duration(duration, f"timer {name!r} of {node}")
+        self.require_scale_for(low, high)
+        # With a period of 0 ticks, a heartbeat would fill a channel while no time passes.
+        if has_fired and 0 < low < self.tick:
+            raise BranchLimitExceeded(1, f"{TICK_AT_MOST}{low}")
+        return name, *self.scale.timer_ticks(low, high)
 
     @cached_property
     def timed_slots(self) -> list[SlotName]:
@@ -149,7 +150,8 @@ class Time(Fault):
             if all((node, event, clock[:1]) not in events for event in ("timeout", "reset_timer"))
         }
         clocks = tuple(
-            running.get(name) or (name, *self.in_ticks(duration, f"timer {name!r} of {node}"))
+            running.get(name)
+            or self.start_timer(node, name, duration, (node, "timeout", (name,)) in events)
             for name, duration in sorted(self.layout.timers(after).items())
         )
         return after.with_clocks(clocks)
@@ -251,6 +253,9 @@ def aged(value: Any) -> Any:
         case Ended():
             return replace(value, messages=aged(value.messages))
         case NodeState():
-            clocks = ((name, max(0, lo - 1), max(0, hi - 1)) for name, lo, hi in value.clocks)
+            clocks = (
+                (name, max(0, earliest - 1), NO_DEADLINE if latest < 0 else max(0, latest - 1))
+                for name, earliest, latest in value.clocks
+            )
             return value.with_clocks(tuple(clocks))
     return tuple(map(aged, value))  # a queue

@@ -1,6 +1,7 @@
 """Small protocols with known bugs and fixes, checked by roamcheck and by the oracle.
 
 In cases/cases.json, `oracle_states` is the count of a separate prototype of the semantics.
+It, or else `states`, selects the tier.
 """
 
 import json
@@ -29,7 +30,7 @@ def cases_with(key):
 
 
 def tier(case):
-    states = case.get("oracle_states", 0)
+    states = case.get("oracle_states", case.get("states", 0))
     if states > MAX_INTEGRATION_STATES:
         return pytest.mark.slow
     return pytest.mark.integration if states > MAX_FAST_STATES else ()

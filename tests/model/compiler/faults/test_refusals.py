@@ -31,7 +31,7 @@ def model():
     return Network(dict(a={kind}(), b={kind}()), always=[trivial], {options})
 """
 INVALID_RANGES = [
-    *("0", "-1", "(0, 0)", "(2, 1)", "(-1, 1)", "(1, 2, 3)", "(1, 10_001)", "1e-9", "1e308"),
+    *("0", "-1", "(0, 0)", "(2, 1)", "(-1, 1)", "(1, 2, 3)", "1e-9", "1e308"),
     *("ALL", "(1, ALL)", "float('nan')", "'1'", "(0, None)"),
 ]
 REFUSED = {  # the options, and the words that the message must contain
@@ -114,7 +114,3 @@ def test_flags_that_conflict_with_tcp_are_refused(check_model, flag, value):
 @pytest.mark.parametrize("duration", INVALID_RANGES)
 def test_invalid_durations_are_refused_in_timed_mode(check_model, kind, duration):
     assert_refused(check_model("latency=1", kind=kind, duration=duration), "alarm")
-
-
-def test_timer_that_makes_the_latency_too_many_ticks_is_refused(check_model):
-    assert_refused(check_model("latency=1", duration="0.00001"), "10,000 ticks")

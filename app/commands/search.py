@@ -11,7 +11,7 @@ from typing import Unpack
 import click
 
 from roamcheck.app import report
-from roamcheck.app.deprecated import generate
+from roamcheck.app.deprecated.options import BOUNDS, RUNS_PER_SCENARIO, generation_options
 from roamcheck.app.options import (
     SEED,
     SearchOptions,
@@ -114,7 +114,7 @@ SAMPLING_ONLY = (
     help="Search N states breadth-first to see whether the traces are shortest (0: skip).",
 )
 @trace_options
-@generate.generation_options
+@generation_options
 @set_option
 @common_options
 def search(
@@ -152,7 +152,9 @@ def search(
     # The rest is the deprecated `--generate`: find a random scenario that fails, then search it.
     if options["generate"] is None:
         sys.exit(reporter.for_each(targets, given, partial(search_target, reporter, options)))
-    options["examples"] = options["examples"] if has_examples else generate.RUNS_PER_SCENARIO
+    from roamcheck.app.deprecated import generate  # slow to import
+
+    options["examples"] = options["examples"] if has_examples else RUNS_PER_SCENARIO
     failing = generate.find_failing_scenario(options, reporter.lines, reporter.folder)
     if failing is None:
         sys.exit(ExitCode.UNDECIDED)
@@ -174,7 +176,7 @@ def validate_options(targets: Sequence[str], options: SearchOptions) -> None:
             "--generate takes no MODEL" if targets else "Missing argument 'MODEL…'"
         )
     if targets:
-        warn_unused(generate.BOUNDS, "without --generate")
+        warn_unused(BOUNDS, "without --generate")
     else:
         reject_options(["given"], "applies only to Python models")  # "given" is --set
         warn_unused(("database", "no_targets"), "with --generate")

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import Any
-
-import click
 
 from roamcheck.app import api, report
 from roamcheck.app.commands.papers import generation
-from roamcheck.app.commands.papers.enumerate import Range, parse_kinds
+from roamcheck.app.commands.papers.enumerate import parse_kinds
 from roamcheck.app.options import (
     SearchOptions,
     given_options,
@@ -28,22 +24,6 @@ from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
-
-RUNS_PER_SCENARIO = 100  # unless --examples is given
-BOUNDS = ("brokers", "subscribers", "budget", "moves", "kinds")
-
-
-def generation_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    for option in (
-        click.option("--generate", type=click.IntRange(1, 100_000), hidden=True),
-        click.option("--brokers", type=click.IntRange(2, 12), default=4, hidden=True),
-        click.option("--subscribers", type=click.IntRange(1, 6), default=1, hidden=True),
-        click.option("--budget", type=click.IntRange(0, 5), default=1, hidden=True),
-        click.option("--moves", type=Range(), default="1", hidden=True),
-        click.option("--kinds", hidden=True),
-    ):
-        command = option(command)
-    return command
 
 
 def draw_scenarios(options: SearchOptions) -> list[Scenario]:

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache, partial
-from itertools import cycle
+from itertools import count, cycle
 from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, TypeVar
@@ -33,7 +33,11 @@ if TYPE_CHECKING:
 DRAW_OFFSET = 1_700_000_000_000
 PHASES = (Phase.reuse, Phase.generate, Phase.target, Phase.shrink)
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
-EXAMPLE_BYTES = 37  # of a run on live objects; part of the stored format
+# A run on live objects is stored as the bits of its weights, one per byte, and its seed. Three bits
+# select a weight, and they are read in a circle.
+WEIGHT_BITS = 67
+WEIGHTS_BY_BITS = (1, 1, 4, 4, 16, 64, 0, 0)
+SEED_BYTES = 8
 T = TypeVar("T")
 # Part of the stored format: the digest under which release 0.1.0 saved its examples.
 STORED_DIGEST = bytes.fromhex(
@@ -70,6 +74,10 @@ class SearchDatabase(ExampleDatabase):
 
 class ViolationFound(Exception):
     """Signals to Hypothesis that a run violates a property."""
+
+
+class EndRound(KeyboardInterrupt):
+    """Leaves Hypothesis at once, which would run a failing example again and explain it."""
 
 
 class InterruptRelay:
@@ -170,27 +178,44 @@ def round_settings(
 def run_live_round(live: LiveRuns, round_seed: int, database: SearchDatabase | None) -> None:
     """As `run_round`, on live objects.
 
-    A draw costs more than a step there, so an example is a single draw of bytes: the weights, which
-    also seed the choices. Shrinking those would not shorten the run.
+    Hypothesis takes as long for an example as hundreds of steps do there. So it draws only weights,
+    and each draw serves several runs, which rotate them and have a seed of their own. Shrinking
+    those would not shorten a run. The database holds the weights and the seed of the failing run.
     """
     interrupts = InterruptRelay()
-    failing: set[bytes] = set()  # Hypothesis runs such an example again
+    rng = Random(round_seed)
+    draws = count(1)
 
-    def weigh(example: bytes, rng: Random) -> LazyWeights:
-        weights = (WEIGHTS[byte % len(WEIGHTS)] for byte in cycle(example))
+    def weigh(run: bytes, rng: Random) -> LazyWeights:
+        bits = cycle(run[:WEIGHT_BITS])
+        weights = (WEIGHTS_BY_BITS[4 * bit + 2 * next(bits) + next(bits)] for bit in bits)
         return LazyWeights(weight_groups(live.model, rng.choice), partial(next, weights))
 
-    @round_settings(live.sampler, (Phase.reuse, Phase.generate), database)
-    @seed(round_seed)
-    @given(st.binary(min_size=EXAMPLE_BYTES, max_size=EXAMPLE_BYTES))
-    def all_runs_are_good(example: bytes) -> None:
-        with interrupts.recording():
-            if not failing and live.sample(int.from_bytes(example), partial(weigh, example)):
-                failing.add(example)
-        if example in failing:
-            raise ViolationFound
+    def fails(run: bytes) -> bool:
+        return live.sample(int.from_bytes(run), partial(weigh, run))
 
-    with interrupts.reraising():
+    if database is not None:
+        for stored in sorted(database.fetch(STORED_DIGEST)):
+            is_run = len(stored) == WEIGHT_BITS + SEED_BYTES and max(stored[:WEIGHT_BITS]) <= 1
+            if is_run and fails(stored):
+                return
+            database.delete(STORED_DIGEST, stored)
+
+    @round_settings(live.sampler, [Phase.generate], database=None)
+    @seed(round_seed)
+    # Before it draws a number or bytes, Hypothesis parses all local modules to find constants.
+    @given(st.tuples(*[st.booleans()] * WEIGHT_BITS))
+    def all_runs_are_good(bits: tuple[bool, ...]) -> None:
+        with interrupts.recording():
+            # The first draws serve fewer runs, so that a short search still has many weights.
+            for shift in range(min(2 * next(draws) - 1, WEIGHT_BITS)):
+                run = bytes(bits[shift:] + bits[:shift]) + rng.randbytes(SEED_BYTES)
+                if fails(run):
+                    if database is not None:
+                        database.save(STORED_DIGEST, run)
+                    raise EndRound
+
+    with suppress(EndRound), interrupts.reraising():
         all_runs_are_good()
 
 

@@ -7,10 +7,10 @@ step. These shortcuts only propose executions: `search` reports none that `fire`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import partial
 from types import MethodType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.classes.live import Chooser, InputLog, LiveCall, reporting_failures
 from roamcheck.model.classes.packets import is_atomic
@@ -27,8 +27,18 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connection
 from roamcheck.nodes.sends import ResetTimer
 
+from .known_states import KnownObjects
 from .live_nodes import LiveState
-from .networks import NetworkExecutor, Selector
+from .networks import NetworkExecutor
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import ClassNodes
+
+# A channel, its function for appending, and the messages.
+Append = tuple[int, Callable[[Any, Any], Any], tuple[Any, ...]]
+# What a call does: the node's next state, or None if it defers, and its sends. The last item keeps
+# the call's argument alive, whose address is in the key.
+Reaction = tuple[NodeState | None, Sequence[Append], object]
 
 # These leave a handler's step as it is, unless a flag of its channel is set.
 PASSIVE_FAULTS = (Capacity, Crashes, Disconnects, Partitions, TimerResets)
@@ -48,32 +58,35 @@ def has_direct_steps(layout: NetworkCompiler) -> bool:
 class DirectExecutor(NetworkExecutor):
     """A faster executor for networks with `has_direct_steps`. Its states are plain tuples."""
 
-    compares_copies = False
+    objects: KnownObjects
 
     def __init__(self, *arguments: Any, **keywords: Any) -> None:
         super().__init__(*arguments, **keywords)
         layout = self.layout
         self.names = [*layout.nodes]  # they occupy the first slots
+        self.node_slots = range(len(self.names))
         self.appends = [spec.append for spec in layout.slot_specs]
         self.routes = [self.routes_from(name) for name in self.names]
         self.shortcuts: dict[int, Callable[[State], State | None]] = {}
+        # For the shortcuts whose argument is simple to find: the node, the FIFO channel from
+        # another node if the step is a delivery, and that channel's flags.
+        self.sources: dict[int, tuple[int, int | None, Sequence[int]]] = {}
+        self.is_bounded = bool(self.model.constraints or self.within)
         # By node and then by event, the step that calls `timeout` or `act`.
         self.triggered: list[dict[str, int]] = [{} for _ in self.names]
         for index, step in enumerate(self.model.steps):
             self.add_shortcut(index, step)
         replaced = {index for steps in self.triggered for index in steps.values()}
         self.selectors = [each for each in self.selectors if each.step not in replaced]
-        self.selectors += [
-            Selector(index, slot, partial(offers, event))
-            for slot, steps in enumerate(self.triggered)
-            for event, index in steps.items()
-        ]
         has_start = any(layout.has_handler(name, "start") for name in self.names)
         self.started = [] if has_start else [self.without_start(s) for s in self.unstarted]
-        # The calls of this execution that have returned LATER without making a choice.
-        self.deferred: dict[tuple[LiveState, int, int], object] = {}
+        # The calls of this execution that defer in a state that is not known to other executions.
+        self.deferred: dict[Hashable, Reaction] = {}
         self.has_deferred = False
         self.has_chosen = False  # in the latest call
+
+    def make_objects(self, classes: ClassNodes) -> KnownObjects:
+        return KnownObjects(classes, self.scripts.choose)
 
     def routes_from(self, name: str) -> dict[str, int]:
         """Return, by receiver, the slot to which a message is simply appended."""
@@ -97,6 +110,7 @@ class DirectExecutor(NetworkExecutor):
             slot = layout.slot[arguments["node"]]
             self.triggered[slot][step.action] = index
             self.shortcuts[index] = partial(self.trigger, index, slot, step.action)
+            self.sources[index] = slot, None, ()
         if is_plain and step.action == "deliver" and ("in doubt", *channel) not in layout.slot:
             names = [(flag, *channel) for flag in CHANNEL_FLAGS]
             flags = [layout.slot[name] for name in names if name in layout.slot]
@@ -105,6 +119,8 @@ class DirectExecutor(NetworkExecutor):
             pick = None if layout.policy.is_fifo else footprints[step.action, step.arguments][1]
             ends = channel[0], layout.slot[channel[1]]
             self.shortcuts[index] = partial(self.deliver, index, slot, *ends, flags, pick)
+            if pick is None and channel[0] != channel[1]:
+                self.sources[index] = layout.slot[channel[1]], slot, flags
 
     def without_start(self, slots: Any) -> State:
         return self.layout.started_state(self.layout.begin_step(slots))
@@ -114,6 +130,21 @@ class DirectExecutor(NetworkExecutor):
         self.has_deferred = False
         state: Any = self.rng.choice(self.started) if self.started else super().start()
         return tuple(state)
+
+    def candidates(self, state: Any) -> list[int]:
+        if self.selectors or self.unconditional:
+            found = super().candidates(state)
+        else:
+            found = [index for slot, index in self.consumers if state[slot]]
+        for slot in self.node_slots:
+            value = state[slot]
+            if value.up:
+                node = value.node
+                if node.offered is None:
+                    steps = self.triggered[slot].items()
+                    node.offered = [index for event, index in steps if offers(event, node)]
+                found += node.offered
+        return found
 
     def take(self, state: State, index: int) -> State | None:
         shortcut = self.shortcuts.get(index)
@@ -143,20 +174,21 @@ class DirectExecutor(NetworkExecutor):
         else:
             message = pick(messages).message
             after[channel] = self.appends[channel](messages, (Removal(message),))
-        return self.react(index, state, after, receiver, "receive", (sender, message))
+        return self.react(index, state, after, receiver, "receive", sender, message)
 
     def trigger(self, index: int, slot: int, event: str, state: Any) -> State | None:
         """Fire one of a node's timers, or do one of its actions."""
         node = state[slot].node
-        if event == "timeout":
-            options = [name for name in node.timers() if not self.is_busy(state, slot, name)]
-        else:
-            options = [*node.actions()]
+        options = [*(node.timers() if event == "timeout" else node.actions())]
+        if event == "timeout" and not self.layout.slot.keys().isdisjoint(options):
+            options = [name for name in options if not self.is_busy(state, slot, name)]
+        elif len(options) == 1 and node.number is not None:
+            node.sole_options[index] = options[0]
         if len(options) > 1:
             options.sort(key=sort_key)  # so that a seed means the same under every hash seed
             self.rng.shuffle(options)
         for option in options:
-            after = self.react(index, state, [*state], slot, event, (option,))
+            after = self.react(index, state, [*state], slot, event, None, option)
             if after is not None:
                 return after
         return None
@@ -170,33 +202,70 @@ class DirectExecutor(NetworkExecutor):
         return any(state[slots[end]] for end in ((name, timer), (timer, name)) if end in slots)
 
     def react(
-        self, index: int, state: Any, after: list[Any], slot: int, event: str, arguments: Any
+        self,
+        index: int,
+        state: Any,
+        after: list[Any],
+        slot: int,
+        event: str,
+        sender: str | None,
+        argument: Any,
     ) -> State | None:
-        """Call a handler, and complete the state `after` with what it does."""
+        """Complete the state `after` with what a handler does, and call it if that is not known."""
         before = state[slot]
-        if self.deferred and (before.node, index, id(arguments[-1])) in self.deferred:
-            return None
-        call = HandlerCall(self.names[slot], event, arguments)
-        self.has_chosen = False
-        outcomes = outcomes_of(before.node, call, self.choose)
-        if not outcomes:
-            self.has_deferred = True
-            if self.has_chosen:  # another choice may be accepted
+        node = before.node
+        table = node.reactions
+        key: Hashable = index, id(argument), before.links
+        if table is None:
+            table = self.deferred
+            key = key, node
+        reaction = table.get(key) if table else None
+        if reaction is None:
+            arguments = (argument,) if sender is None else (sender, argument)
+            call = HandlerCall(self.names[slot], event, arguments)
+            self.has_chosen = False
+            outcomes = outcomes_of(node, call, self.choose)
+            if outcomes:
+                reaction = self.reaction(slot, before.links, outcomes[0], argument)
+                if reaction is None:
+                    return self.finish(state, index, call, outcomes)
+                target: Any = outcomes[0][0]
+                if node.number is not None and target.number is not None and not self.has_chosen:
+                    reaction = table[key] = self.with_shared_messages(reaction)
+            elif self.has_chosen:  # another choice may be accepted
+                self.has_deferred = True
                 return self.fire(state, index)
-            # The value keeps the address in use.
-            self.deferred[before.node, index, id(arguments[-1])] = arguments[-1]
+            else:
+                reaction = table[key] = None, (), argument
+        else:
+            self.objects.hits += 1
+        after[slot], appends, _ = reaction
+        if after[slot] is None:
+            self.has_deferred = True
             return None
-        node, sends = outcomes[0]
-        links = before.links
+        for channel, append, messages in appends:
+            after[channel] = append(after[channel], messages)
+        return tuple(after)
+
+    def reaction(
+        self, slot: int, links: frozenset[str], outcome: Outcome, argument: object
+    ) -> Reaction | None:
+        """Return what an outcome does to the state, or None if it takes the compiled step."""
+        node, sends = outcome
         routes = self.routes[slot]
+        appends = []
         for send in sends:
             if type(send) is tuple and send[0] in links and send[0] in routes:
                 channel = routes[send[0]]
-                after[channel] = self.appends[channel](after[channel], (send[1],))
+                appends.append((channel, self.appends[channel], (send[1],)))
             elif type(send) is not ResetTimer:  # without time, that changes nothing
-                return self.finish(state, index, call, outcomes)
-        after[slot] = NodeState(node, links)
-        return tuple(after)
+                return None
+        return NodeState(node, links), appends, argument
+
+    def with_shared_messages(self, reaction: Reaction) -> Reaction:
+        value, appends, argument = reaction
+        shared = self.objects.shared
+        return value, [(to, append, (shared(*sent),)) for to, append, sent in appends], argument
 
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
         """Let the compiled step route what a handler has sent, without calling it again."""
@@ -211,11 +280,8 @@ class DirectExecutor(NetworkExecutor):
         return self.rng.randrange(len(options))
 
 
-def offers(event: str, value: NodeState) -> bool:
+def offers(event: str, state: LiveState) -> bool:
     """Return whether a node has a timer for "timeout", or an action for "act"."""
-    if not value.up:
-        return False
-    state: LiveState = value.node
     node = state.restore()
     is_timeout = event == "timeout"
     if is_timeout and state.live.timers:
@@ -270,4 +336,4 @@ def outcomes_of(state: LiveState, call: HandlerCall, choose: Chooser) -> list[Ou
         return []
     live.timers = effects.timers
     live.history = InputLog(call, tuple(effects.script), state.history, state.history.length + 1)
-    return [(LiveState(state.objects, live), tuple(effects.sends))]
+    return [(state.objects.state_of(live), tuple(effects.sends))]

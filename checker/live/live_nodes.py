@@ -89,6 +89,10 @@ class LiveObjects(ObjectLayer):
         with reporting_failures(HandlerCall(name, "__init__")):
             live = LiveNode(definition, uses_stubs=True)
         live.observes_send_order = definition.observes_send_order
+        return self.state_of(live)
+
+    def state_of(self, live: LiveNode) -> LiveState:
+        """Return the state that an object has just reached."""
         return LiveState(self, live)
 
     def pack(self, message: Any) -> Any:
@@ -96,7 +100,7 @@ class LiveObjects(ObjectLayer):
 
     def view(self, node: Any) -> Any:
         """Return the real object of a node, for a property."""
-        if type(node) is not LiveState:
+        if not isinstance(node, LiveState):
             return node
         self.lent.append(node)
         return node.restore()
@@ -170,7 +174,7 @@ class LiveState(Snapshot):
                 self.spoil()
         if effects is None:
             return []
-        return [(LiveState(self.objects, self.live), tuple(effects.sends))]
+        return [(self.objects.state_of(self.live), tuple(effects.sends))]
 
     def timers(self) -> Mapping[str, Any]:
         if self.running_timers is None:

@@ -177,7 +177,6 @@ class NetworkExecutor(Executor):
     """
 
     has_live_objects = True
-    compares_copies = True  # of messages, with their originals
 
     def __init__(
         self,
@@ -192,9 +191,7 @@ class NetworkExecutor(Executor):
         self.trusts_properties = trusts_properties
         self.objects: LiveObjects | None = None
         if classes is not None:
-            from .live_nodes import LiveObjects  # slow to import
-
-            self.objects = LiveObjects(classes, self.scripts.choose, self.compares_copies)
+            self.objects = self.make_objects(classes)
             network = self.objects.launch_all()
         layout = self.layout = LiveCompiler(
             network, branch_limits, has_dialling, self.objects or NO_OBJECTS, self.scripts
@@ -226,6 +223,11 @@ class NetworkExecutor(Executor):
         self.unconditional: list[int] = []
         for index, step in enumerate(model.steps):
             self.add_condition(index, step)
+
+    def make_objects(self, classes: ClassNodes) -> LiveObjects:
+        from .live_nodes import LiveObjects  # slow to import
+
+        return LiveObjects(classes, self.scripts.choose, compares_copies=True)
 
     def add_condition(self, index: int, step: Step) -> None:
         layout = self.layout

@@ -15,6 +15,7 @@ from .direct import DirectExecutor
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
 FINAL_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 CYCLE_KINDS = (*FINAL_KINDS, PropertyKind.TERMINATION)
+MAX_PASSED = 100_000  # per group; bounds the memory
 
 
 class Unobservable(Exception):
@@ -26,8 +27,17 @@ class Instance(NamedTuple):
 
     name: str
     function: Callable[..., object]
-    arguments: Callable[[list[Any]], Sequence[Any]]  # selects them from all nodes
+    arguments: Callable[[list[Any]], Sequence[Any]]  # selects them from the nodes of its group
     usual: bool  # its result in a state that is of no interest
+
+
+class Group(NamedTuple):
+    """The instances that read the same nodes."""
+
+    slots: tuple[int, ...]
+    key: Callable[[list[int | None]], Hashable]  # selects these slots from a list by node
+    instances: list[Instance]
+    passed: set[Hashable]  # the numbers of known states in which no instance is of interest
 
 
 class Observer:
@@ -47,42 +57,48 @@ class Observer:
         self.leads_to = self.by_kind[PropertyKind.LEADS_TO]
         self.awaits_rest = bool(self.quiescent) or any(map(self.by_kind.get, FINAL_KINDS))
         self.seeks_cycles = any(map(self.by_kind.get, CYCLE_KINDS))
-        self.plans: dict[tuple[type, ...], tuple[list[list[Instance]], list[str]]] = {}
+        self.plans: dict[tuple[type, ...], tuple[list[list[Group]], list[str]]] = {}
         self.asserting: set[str] = set()  # the properties that pass by returning None
         self.reset()
 
     def reset(self) -> None:
         self.state: Any = None
         self.kinds: tuple[type, ...] = ()
-        self.instances: list[list[Instance]] = []  # by node, those that read it
+        self.groups: list[list[Group]] = []  # by node, those that read it
+        self.numbers: list[int | None] = [None] * len(self.slots)  # of the nodes' states
         self.general: list[str] = []  # the properties that are evaluated as a whole
+        self.reads_only_nodes = False  # whether `groups` is all that `visit` has to evaluate
         self.awaiting: set[tuple[str, int]] = set()  # instances of `leads_to` without a response
-        self.forms: list[Hashable] = [None for _ in self.slots]
+        self.forms: list[Hashable] = [None] * len(self.slots)
         self.seen: set[Hashable] = set()
         self.idle_forms: set[Hashable] = set()
         self.has_cycle = False
-        self.cut_off: list[int] = []  # the steps that leave the bounds from the latest state
 
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
         """Return the invariants that the next state violates, and the goals that it meets."""
         before = self.state
         self.state = state
-        self.cut_off = []
         if before is None:
-            changed: Sequence[int] = self.slots
             self.begin(state)
-        else:
-            changed = [slot for slot in self.slots if state[slot] is not before[slot]]
-            for slot in changed:
-                if state[slot].node.kind is not self.kinds[slot]:
+        changed = []
+        for slot in self.slots:
+            if before is None or state[slot] is not before[slot]:
+                changed.append(slot)
+                node = state[slot].node
+                if node.kind is not self.kinds[slot]:
                     raise Unobservable  # another class needs another model
+                self.numbers[slot] = node.number
         if self.seeks_cycles:
             self.remember(state, changed)
         if self.quiescent and is_node_step:
             self.require_progress(before, state, changed)
         for name in self.leads_to:
             self.update_awaiting(name, state)
-        suspects = self.suspects(state, changed)
+        suspects = [*self.general]
+        for slot in changed:
+            for group in self.groups[slot]:
+                if group.key(self.numbers) not in group.passed:
+                    suspects += self.suspects(state, group)
         if not suspects:
             return suspects
         is_flagged = self.executor.is_flagged
@@ -94,11 +110,12 @@ class Observer:
         self.kinds = tuple([state[slot].node.kind for slot in self.slots])
         if self.kinds not in self.plans:
             self.plans[self.kinds] = self.plan(state)
-        self.instances, self.general = self.plans[self.kinds]
+        self.groups, self.general = self.plans[self.kinds]
+        self.reads_only_nodes = not (self.general or self.seeks_cycles)
 
-    def plan(self, state: State) -> tuple[list[list[Instance]], list[str]]:
-        """Return the instances that read each node, and the properties without instances."""
-        instances: list[list[Instance]] = [[] for _ in self.slots]
+    def plan(self, state: State) -> tuple[list[list[Group]], list[str]]:
+        """Return the groups that read each node, and the properties without instances."""
+        groups: dict[tuple[int, ...], Group] = {}
         general = []
         for name in self.of_states:
             prop = self.executor.direct[name]
@@ -115,27 +132,36 @@ class Observer:
                 continue
             for chosen in prop.assignments(state):
                 slots = [self.executor.layout.slot[chosen.get(p, p)] for p in parameters]
+                read = tuple(sorted(set(slots)))
+                if read not in groups:
+                    groups[read] = Group(read, itemgetter(*read), [], set())
                 # With a single index, `itemgetter` would not return a sequence.
-                indices = slots if len(slots) > 1 else [slice(slots[0], slots[0] + 1)]
+                indices = [*map(read.index, slots)] if len(slots) > 1 else [slice(1)]
                 usual = prop.kind is not PropertyKind.REACHABILITY
-                for slot in dict.fromkeys(slots):
-                    instances[slot].append(
-                        Instance(name, prop.funcs[0], itemgetter(*indices), usual)
-                    )
-        return instances, general
+                instance = Instance(name, prop.funcs[0], itemgetter(*indices), usual)
+                groups[read].instances.append(instance)
+        by_node = [[each for each in groups.values() if slot in each.slots] for slot in self.slots]
+        return by_node, general
 
-    def suspects(self, state: Any, changed: Sequence[int]) -> list[str]:
-        """Return the state properties that need a proper evaluation."""
-        suspects = [*self.general]
-        nodes = [state[slot].node.restore() for slot in self.slots]
-        for slot in changed:
-            for name, function, arguments, usual in self.instances[slot]:
-                try:
-                    result = function(*arguments(nodes))
-                except Exception:
-                    result = not usual
-                if result is not usual and not (result is None and name in self.asserting):
-                    suspects.append(name)
+    def suspects(self, state: Any, group: Group) -> list[str]:
+        """Return the properties of a group that need a proper evaluation."""
+        suspects = []
+        nodes = []
+        are_known = True
+        for slot in group.slots:
+            nodes.append(state[slot].node.restore())
+            are_known &= self.numbers[slot] is not None
+        for name, function, arguments, usual in group.instances:
+            try:
+                result = function(*arguments(nodes))
+            except Exception:
+                result = not usual
+            if result is not usual and not (result is None and name in self.asserting):
+                suspects.append(name)
+        if are_known and not suspects:
+            if len(group.passed) >= MAX_PASSED:
+                group.passed.clear()
+            group.passed.add(group.key(self.numbers))
         return suspects
 
     def update_awaiting(self, name: str, state: State) -> None:
@@ -169,17 +195,17 @@ class Observer:
 
     # ---- states of rest --------------------------------------------------------------------------
 
-    def exceeds_bounds(self, step: int) -> None:
-        self.cut_off.append(step)
-
-    def failures_at_rest(self, state: State, untried: Sequence[int]) -> list[str]:
+    def failures_at_rest(
+        self, state: State, untried: Sequence[int], cut_off: Sequence[int] = ()
+    ) -> list[str]:
         """Return the properties that fail because the nodes, or all fair steps, have stopped.
 
-        `untried` has the steps that may still be enabled.
+        `untried` has the steps that may still be enabled, and `cut_off` those that are enabled but
+        leave the bounds.
         """
         executor = self.executor
         steps = executor.model.steps
-        if any(steps[index].kind.is_node_step for index in self.cut_off):
+        if any(steps[index].kind.is_node_step for index in cut_off):
             return []
         active = [index for index in untried if steps[index].kind.is_node_step]
         # Trying an enabled step costs a rebuild of its node, so a message counts as deliverable
@@ -192,7 +218,7 @@ class Observer:
         if not (failures or final or awaited) or self.has_enabled(state, active):
             return []
         moves = [index for index in untried if steps[index].kind.is_fair and index not in active]
-        is_cut_off = any(steps[index].kind.is_fair for index in self.cut_off)
+        is_cut_off = any(steps[index].kind.is_fair for index in cut_off)
         if (final or awaited) and not is_cut_off and not self.has_enabled(state, moves):
             failures += [*final, *awaited]
         return failures

@@ -1,8 +1,9 @@
 """Sample the runs of a class-node network on live objects.
 
 A step on the state graph costs a snapshot for every enabled step. A step here costs one handler
-call. But a live run only raises a suspicion: it is then followed through the graph, under the
-guards, and what `Run` finds there is reported. A few runs without suspicion are followed too.
+call, or a lookup if that call has been made before. But a live run only raises a suspicion: it is
+then followed through the graph, under the guards, and what `Run` finds there is reported. A few
+runs without suspicion are followed too.
 
 The graph samples the models that live objects would serve badly; see `live_runs` and `NeedsGraph`.
 """
@@ -20,7 +21,7 @@ from roamcheck.checker.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.live.direct import DirectExecutor, has_direct_steps
 from roamcheck.checker.live.executor import Unrepeatable
-from roamcheck.checker.live.observer import Observer, Unobservable, form_of
+from roamcheck.checker.live.observer import Observer, Unobservable
 from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
@@ -29,7 +30,7 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
-from .lazy_graph import MAX_CACHED_STATES
+from .known_steps import Taken, Weights, draw, take_known_steps
 from .sampler import EXCEPTION, NeedsGraph, Run, Sampler
 
 if TYPE_CHECKING:
@@ -42,9 +43,7 @@ MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back 
 MAX_FOLLOWED_SHARE = 0.1  # of all runs
 GRACE_STEPS = 500
 GRACE_RUNS = 10
-# Where few node states are new, a lookup in the graph's tables is cheaper than a handler call.
-NOVELTY_WINDOW = 100  # runs
-MIN_NOVELTY = 0.5  # the share of their nodes' final states that were not seen before
+MAX_REMEMBERED_RUNS = 100_000  # bounds `Memory.lengths`
 
 
 @dataclass
@@ -61,7 +60,7 @@ class Walk:
     """A run on live objects."""
 
     start: State | None = None  # None if starting has failed
-    taken: list[tuple[int, State]] = field(default_factory=list)  # each step and its target
+    taken: Taken = field(default_factory=list)
     failures: Sequence[str] = ()  # the properties that it violates, or whose goal it reaches
     is_doubtful: bool = False  # only the graph can judge it, for example because it has a cycle
 
@@ -112,12 +111,8 @@ class LiveRuns:
         self.executor = builder.make_executor(DirectExecutor, self.rng, trusts_properties=True)
         self.model = self.executor.model
         self.is_node_step = [step.kind.is_node_step for step in self.model.steps]
-        self.is_bounded = bool(self.model.constraints or self.executor.within)
         self.observer = self.make_observer()
         self.followed = 0  # runs
-        self.final_states: set[int] = set()  # hashes, of single nodes
-        self.novelty: list[bool] = []  # for the final states of the current window
-        self.repeats_nodes = False  # whether the latest window had few new ones
 
     def make_observer(self) -> Observer:
         sampler = self.sampler
@@ -145,7 +140,6 @@ class LiveRuns:
 
     def is_wasteful(self) -> bool:
         sampler = self.sampler
-        assert self.executor.objects is not None
         repeats = self.executor.objects.repeated_inputs
         return (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
@@ -158,8 +152,8 @@ class LiveRuns:
         sampler = self.sampler
         walk = self.walk(seed, weigh)
         if not (walk.failures or walk.is_doubtful or sampler.run_count + 1 in SPOT_CHECKS):
-            self.note_novelty(walk)
-            self.lengths[seed] = len(walk.taken)
+            if len(self.lengths) < MAX_REMEMBERED_RUNS:
+                self.lengths[seed] = len(walk.taken)
             self.count(len(walk.taken))
             return False
         self.followed += 1
@@ -174,23 +168,6 @@ class LiveRuns:
         sampler.record(run)
         self.observer = self.make_observer()
         return True
-
-    def note_novelty(self, walk: Walk) -> None:
-        if not walk.taken or self.repeats_nodes:
-            return
-        count = len(self.executor.names)
-        for slot, node in enumerate(walk.taken[-1][1][:count]):
-            try:
-                key = hash((slot, form_of(node)))
-            except Unrepeatable:
-                raise NeedsGraph from None
-            self.novelty.append(key not in self.final_states)
-            self.final_states.add(key)
-        if len(self.novelty) >= NOVELTY_WINDOW * count:
-            self.repeats_nodes = sum(self.novelty) < MIN_NOVELTY * len(self.novelty)
-            self.novelty.clear()
-            if len(self.final_states) > MAX_CACHED_STATES:
-                self.final_states.clear()
 
     def report(self, walk: Walk, seed: int, weigh: Weigh | None, reason: str) -> None:
         """Record the failures that the graph does not confirm, unless the user's code is why."""
@@ -224,44 +201,45 @@ class LiveRuns:
         walk.is_doubtful |= self.observer.has_cycle
         return walk
 
-    def extend(self, walk: Walk, weights: Mapping[int, float] | None) -> None:
+    def extend(self, walk: Walk, weights: Weights) -> None:
         executor = self.executor
         observer = self.observer
-        random = self.rng.random
         observer.reset()
-        state = walk.start = executor.start()
-        if self.is_bounded and not executor.is_within_bounds(state):
+        walk.start = executor.start()
+        if executor.is_bounded and not executor.is_within_bounds(walk.start):
             return
-        walk.failures = observer.visit(state)
-        for _ in range(self.sampler.max_steps):
-            if walk.failures:
+        walk.failures = observer.visit(walk.start)
+        while not walk.failures:
+            untried, index = take_known_steps(observer, walk.taken, self.sampler.max_steps, weights)
+            if not self.advance(walk, untried, index, weights):
                 return
-            candidates = executor.candidates(state)
-            awaits_rest = observer.awaits_rest
-            after = None
-            while after is None and candidates:
-                position = draw(candidates, weights, random())
-                index = candidates[position]
-                # Once the step is taken, the objects have left this state.
-                if awaits_rest and not self.is_node_step[index]:
-                    awaits_rest = False
-                    if failures := observer.failures_at_rest(state, candidates):
-                        walk.failures = failures
-                        return
-                after = executor.take(state, index)
-                if after is not None and self.is_bounded and not executor.is_within_bounds(after):
-                    # A step that leaves the bounds still counts as enabled.
-                    observer.exceeds_bounds(index)
-                    after = None
-                del candidates[position]
-            if after is None:
-                walk.failures = observer.failures_at_rest(state, []) if awaits_rest else ()
-                return
-            walk.taken.append((index, after))
-            walk.failures = observer.visit(after, self.is_node_step[index])
-            state = after
-        if not walk.failures and observer.awaits_rest:
-            walk.failures = observer.failures_at_rest(state, executor.candidates(state))
+
+    def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
+        """Try step `index`, and then others, and return whether one was enabled and was taken."""
+        executor = self.executor
+        observer = self.observer
+        state = observer.state
+        awaits_rest = observer.awaits_rest
+        cut_off: list[int] = []
+        while index is not None:
+            # Once the step is taken, the objects have left this state.
+            if awaits_rest and not self.is_node_step[index]:
+                awaits_rest = False
+                walk.failures = observer.failures_at_rest(state, untried, cut_off)
+                if walk.failures:
+                    return False
+            after = executor.take(state, index)
+            if after is not None:
+                if not executor.is_bounded or executor.is_within_bounds(after):
+                    walk.taken.append((index, after))
+                    walk.failures = observer.visit(after, self.is_node_step[index])
+                    return True
+                cut_off.append(index)
+            untried.remove(index)
+            index = draw(untried, weights, self.rng.random()) if untried else None
+        if awaits_rest:
+            walk.failures = observer.failures_at_rest(state, untried, cut_off)
+        return False
 
     # ---- on the graph ----------------------------------------------------------------------------
 
@@ -301,18 +279,3 @@ class LiveRuns:
             return "its states cannot be told apart or reached again"
         run.choices()  # records an exception in the last state
         return run
-
-
-def draw(steps: Sequence[int], weights: Mapping[int, float] | None, fraction: float) -> int:
-    """Return a position in `steps`, given a random number below 1.
-
-    A step of weight 0 is drawn only if all have that weight.
-    """
-    if weights is not None and len(steps) > 1:
-        shares = [weights[step] for step in steps]
-        remainder = fraction * sum(shares)
-        for position, share in enumerate(shares):
-            remainder -= share
-            if remainder < 0:
-                return position
-    return int(fraction * len(steps))

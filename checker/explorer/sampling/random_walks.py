@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
-from .sampler import Choices, NeedsGraph, Sampler
+from .sampler import Choices, Sampler
 
 if TYPE_CHECKING:
     from .live_runs import LiveRuns
@@ -40,10 +40,8 @@ def on_live_objects(live: LiveRuns, seed: int, is_swarm: bool) -> None:
         return LazyWeights(weight_groups(live.model, rng.choice), partial(swarm_weight, rng))
 
     seeds = Random(seed)
-    # Hypothesis never changes over for this reason: on the graph, its draws cost more than a step.
-    while not live.repeats_nodes:
+    while True:
         live.sample(seeds.getrandbits(64), weigh if is_swarm else None)
-    raise NeedsGraph
 
 
 def uniform(sampler: Sampler, seed: int) -> None:

@@ -209,6 +209,7 @@ class Sampler:
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
+        self._has_news = True  # an earlier attempt may have left some
 
     @property
     def elapsed(self) -> float:
@@ -259,8 +260,14 @@ class Sampler:
         check_interrupt()
         if self.seconds is not None and self.elapsed >= self.seconds:
             raise StopSampling
-        self.guarded(publish, self.model)
-        if self.observe is not None and monotonic() >= self._next_report:
+        is_due = monotonic() >= self._next_report
+        # Publishing reads the processor time, which can take longer than a run.
+        if is_due or self._has_news:
+            self._has_news = False
+            self.guarded(publish, self.model)
+        if not is_due:
+            return
+        if self.observe is not None:
             self.observe(
                 SamplingProgress(
                     examples=self.run_count,
@@ -271,7 +278,7 @@ class Sampler:
                     seconds=self.elapsed,
                 )
             )
-            self._next_report = monotonic() + PROGRESS_INTERVAL
+        self._next_report = monotonic() + PROGRESS_INTERVAL
 
     def guarded(self, function: Callable[..., T], *arguments: object) -> T:
         """Call into the model; an error must not reach Hypothesis, which would shrink it."""
@@ -294,6 +301,7 @@ class Sampler:
                 )
                 counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
                 record(self.model, {name: path}, counts)
+                self._has_news = True
         self.pending -= run.violations.keys()
 
     def verdict(self, property_index: int, strategy: str) -> Verdict:

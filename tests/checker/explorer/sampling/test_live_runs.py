@@ -1,12 +1,14 @@
 """`search` on live objects: it finds what `check` finds, and reports only what replays."""
 
 import random
+import signal
 
 import pytest
 
 from roamcheck import LATER, Network, Node, check, search
 from roamcheck.checker.explorer.sampling import live_runs
 from roamcheck.checker.explorer.sampling import search as sampling
+from roamcheck.checker.live import known_states
 from roamcheck.checker.live.observer import Observer
 from roamcheck.checker.options import STRATEGIES
 from roamcheck.nodes.errors import ModelError
@@ -218,7 +220,102 @@ def test_a_failure_that_does_not_replay_is_a_disagreement(monkeypatch):
     assert result.exit_code == 4
 
 
-def test_the_graph_takes_over_where_node_states_repeat(monkeypatch):
-    monkeypatch.setattr(live_runs, "NOVELTY_WINDOW", 5)
-    stats = search(network(always=[in_order]), strategy="random", examples=20).stats
-    assert 0 < stats.live_examples < stats.examples == 20
+class Typist(Sender):
+    def act(self, action):
+        self.count += 1
+        self.send("b", (self.choose([1, True]),) if self.count == 1 else (self.count > 2,))
+
+
+class Counter(Receiver):
+    def __init__(self):
+        self.got = []
+        self.numbers = (n for n in range(9))
+
+    def receive(self, sender, message):
+        self.got.append(next(self.numbers))
+
+
+class Sleeper(Receiver):
+    def receive(self, sender, message):
+        self.set_timer(self.choose(["a", "nap"]))
+
+    def timeout(self, name):
+        self.got.append(name)
+
+
+MORE_CASES = {
+    "equal messages": Network({"a": Typist(), "b": Receiver()}),
+    "generator": network(Counter, always=[in_order], crashes=1),
+    "timers": network(Sleeper, crashes=1),
+}
+
+
+def sampled_runs(model, monkeypatch):
+    """Return the steps of each run, and the attributes of node b after each step."""
+    runs = []
+    walk = live_runs.LiveRuns.walk
+
+    def record(self, *arguments):
+        run = walk(self, *arguments)
+        runs.append([(step, repr(state[1].node.restore().got)) for step, state in run.taken])
+        return run
+
+    with monkeypatch.context() as patch:
+        patch.setattr(live_runs.LiveRuns, "walk", record)
+        patch.setattr(live_runs.LiveRuns, "is_wasteful", lambda self: False)
+        search(model, strategy="swarm", examples=25, compare=0)
+    return runs
+
+
+@pytest.mark.usefixtures("no_spot_checks")
+@pytest.mark.parametrize("case", CASES | MORE_CASES)
+def test_known_states_do_not_change_the_runs(case, monkeypatch):
+    model = (CASES | MORE_CASES)[case]
+    runs = sampled_runs(model, monkeypatch)
+    assert any(runs)
+    for limit in (0, 4):
+        monkeypatch.setattr(known_states, "MAX_KNOWN_STATES", limit)
+        assert sampled_runs(model, monkeypatch) == runs
+
+
+@pytest.mark.usefixtures("no_spot_checks")
+def test_a_handler_is_called_once_for_each_state_and_message(monkeypatch):
+    calls = []
+    state_of = known_states.KnownObjects.state_of
+    monkeypatch.setattr(
+        known_states.KnownObjects, "state_of", lambda *both: calls.append(1) or state_of(*both)
+    )
+    stats = search(network(always=[in_order]), strategy="random", examples=50).stats
+    assert stats.transitions == 50 * 6
+    assert len(calls) == 2 + 6  # the constructors, and the steps of one run
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("strategy", STRATEGIES)
+def test_ctrl_c_ends_the_live_runs_and_keeps_their_findings(strategy, monkeypatch):
+    count = live_runs.LiveRuns.count
+
+    def interrupt_once(self, length):
+        count(self, length)
+        if self.sampler.run_count == 30:
+            signal.raise_signal(signal.SIGINT)
+
+    monkeypatch.setattr(live_runs.LiveRuns, "count", interrupt_once)
+    result = search(network(always=[in_order, is_not_two]), strategy=strategy)
+    assert result.stats.interrupted
+    assert result.stats.live_examples == result.stats.examples == 30
+    assert [*result.traces] == ["is_not_two"]
+
+
+@pytest.mark.integration
+def test_a_stored_run_that_no_longer_fails_is_deleted(tmp_path):
+    key = sampling.import_hypothesis_guide().STORED_DIGEST
+
+    def stored_after(steps):
+        search(CASES["unordered"], database=tmp_path, examples=50, steps=steps, compare=0)
+        # Hypothesis also stores each key.
+        files = [path for path in tmp_path.glob("*/live/round-1/*/*") if path.is_file()]
+        return [path for path in files if path.read_bytes() != key]
+
+    assert len(stored_after(steps=9)) == 1
+    assert not stored_after(steps=1)

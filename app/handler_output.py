@@ -6,6 +6,7 @@ import logging
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
+from itertools import accumulate
 from types import FrameType
 from typing import Any, TextIO, cast
 
@@ -110,6 +111,9 @@ def output_of(trace: Trace) -> str:
     output = HandlerOutput(keeps_text=True)
     with output.diverted():
         texts = output_by_step(trace, output.take)
+    # Ticks print nothing, and those that are folded into a step have no number.
+    ends = accumulate((len(step.ticks) + 1 for step in trace.steps), initial=0)
+    texts = [texts[end] for end in ends if end < len(texts)]
     lines = [
         escape_controls(f"{number:>4}  {line}")
         for number, text in enumerate(texts)

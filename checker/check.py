@@ -26,7 +26,8 @@ from .result import PropertyResult, Result
 from .system import ExcludeFailure, ModelBuilder, System
 from .traces.early import Announcer, EarlyViolation, ViolationListener
 from .traces.kept import aborted_search, casts_doubt, with_findings
-from .traces.widened import ImpossibleTiming, confirmed_trace
+from .traces.replay import build_trace
+from .traces.widened import ImpossibleTiming
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION, UserCodeError, is_handler_failure
 from .verdicts.findings import Findings, path_to_failure, record_failure
@@ -418,7 +419,7 @@ def make_result(
         path = path_of(verdict)
         if path is not None and model is not None:
             try:
-                trace = confirmed_trace(system, model, path, name, engine=engine, seed=seed)
+                trace = build_trace(system, model, path, name, engine=engine, seed=seed)
             except ImpossibleTiming as impossible:
                 why = f"no finer tick was in reach; for the path found, {impossible.conflict}"
                 verdict = Mistimed(why, impossible.conflict, path.length)

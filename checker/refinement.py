@@ -27,8 +27,9 @@ from roamcheck.nodes.errors import ReplayMismatch
 from .loading.network_builder import BuildableNetwork, ChangeScale
 from .result import PropertyResult, Result
 from .system import ModelBuilder
+from .traces.replay import build_trace
 from .traces.timing import Conflict, Duration
-from .traces.widened import ImpossibleTiming, confirmed_trace
+from .traces.widened import ImpossibleTiming
 from .verdicts.exit_code import ExitCode
 from .verdicts.findings import Finding
 from .verdicts.verdict import Mistimed
@@ -106,7 +107,7 @@ class Refinement:
             if finding.name in self.settled or (moved := finding.moved_to(model)) is None:
                 continue
             try:
-                confirmed_trace(self.builder.system, model, moved.path, moved.name, engine="")
+                build_trace(self.builder.system, model, moved.path, moved.name, engine="")
             except ImpossibleTiming as impossible:
                 if (scale := self.without(impossible.conflict)) is not None:
                     return scale

@@ -402,7 +402,7 @@ class Result:
         bound = "" if within is None else f" within {within} steps"
         if not prop.failed:
             return self.explain(name, f"and was expected to be violated{bound}")
-        if within is None or prop.trace is None or prop.trace.length <= within:
+        if within is None or prop.trace is None or prop.trace.unfolded.length <= within:
             return None
         return self.explain(
             name, f"but not{bound}" if prop.shortest else f"but no trace{bound} was found"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
@@ -12,11 +13,15 @@ from roamcheck.checker.traces.replay import (
     Execution,
     build_trace,
     enabled_steps,
+    execute_step,
+    next_tick,
     path_in,
     position_in,
     why_disabled,
 )
-from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.traces.timing import Conflict
+from roamcheck.checker.traces.trace import Trace, TraceStep
+from roamcheck.checker.traces.widened import ImpossibleTiming, extended, in_real_time
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import Model, State, Step
 
@@ -79,7 +84,7 @@ class Session:
             case "s" | "state":
                 return self.show(argument)
             case "e" | "enabled":
-                return "\n".join(map(str, enabled_steps(model, self.state))) or "no step is enabled"
+                return "\n".join(self.enabled()) or "no step is enabled"
             case "w" | "why":
                 return self.why(argument)
             case "t" | "take":
@@ -96,10 +101,14 @@ class Session:
         # `path_in` and `position_in` translate the steps and a position to the new model.
         rebuilt = build_trace(self.builder.system, model, path_in(model, self.trace), engine="")
         moved = partial(position_in, model, self.trace)
-        self.position = moved(self.position)
+        if not self.trace.is_widened:  # there, ticks have no positions
+            self.position = moved(self.position)
         # None (no cycle) and 0 (a cycle from the initial state) need no translation.
         loop_start = self.trace.loop_start and moved(self.trace.loop_start)
-        self.trace = replace(self.trace, model=model, steps=rebuilt.steps, loop_start=loop_start)
+        steps = rebuilt.unfolded.steps
+        self.trace = in_real_time(
+            replace(self.trace, model=model, steps=steps, loop_start=loop_start)
+        )
 
     def go(self, number: int) -> str:
         """Go to the state after step `number`, and describe that step or run of ticks."""
@@ -108,17 +117,14 @@ class Session:
         self.position = number
         if number == 0:
             return "initial state"
-        # Cut the trace first, so that a run of clock ticks is described only up to `number`.
-        step = replace(self.trace, steps=self.trace.steps[:number]).merged_steps[-1]
-        return "\n".join(self.trace.system.presenter.step_lines(step))
+        return "\n".join(self.trace.lines_of(number))
 
     def end(self) -> str:
         """Return the message for the end of the trace, with its violation and cycle."""
         trace = self.trace
-        loop = trace.loop_start
         if trace.violation is None:
             return "end of the trace"
-        cycle = "" if loop is None else f"; steps {loop + 1}–{trace.length} repeat forever"
+        cycle = "" if trace.loop_start is None else f"; {trace.repetition}"
         return f"end of the trace: {trace.outcome}: {trace.displayed_violation}{cycle}"
 
     def show(self, name: str) -> str:
@@ -134,12 +140,50 @@ class Session:
                 lines += [slot, *(INDENT + line for line in content)]
         return "\n".join(lines)
 
+    def enabled(self) -> Iterator[str]:
+        """Yield the enabled steps. In a widened model, each comes with its time, if it has one."""
+        if not self.trace.is_widened:
+            yield from map(str, enabled_steps(self.trace.model, self.state))
+            return
+        for step, result in self.continuations().items():
+            if isinstance(result, Trace):
+                yield f"{step}  at t = {format_seconds(result.time or 0)}"
+            else:
+                yield f"{step}  is impossible: {result}"
+
+    def continuations(self) -> dict[Step, Trace | Conflict]:
+        """Return how each step extends the trace of a widened model, after the ticks it needs."""
+        model = self.trace.model
+        presenter = self.trace.system.presenter
+        kept = tuple(step for step in self.trace.steps[: self.position] if step.error is None)
+        start = replace(self.trace, steps=kept, loop_start=None)
+        results: dict[Step, Trace | Conflict] = {}
+        ticks: list[TraceStep] = []
+        state = start.vectors[-1]
+        while True:
+            for step in enabled_steps(model, state):
+                if step in results:  # ticks do not change the real times
+                    continue
+                executed = execute_step(presenter, model, 0, model.steps.index(step), state)
+                assert isinstance(executed, TraceStep)
+                try:
+                    results[step] = extended(start, *ticks, executed)
+                except ImpossibleTiming as impossible:
+                    results[step] = impossible.conflict
+            if (tick := next_tick(presenter, model, state)) is None:
+                return results
+            ticks.append(tick)
+            state = tick.after
+
     def why(self, name: str) -> str:
         """Return a message that says whether the step `name` can fire, and if not, why."""
         for step in self.trace.model.steps:
             if is_named(step, name):
+                result = self.continuations().get(step) if self.trace.is_widened else None
+                if isinstance(result, Conflict):
+                    return f"{step} cannot fire: {result}"
                 guard = why_disabled(self.trace.model, step, self.state)
-                if guard is None:
+                if guard is None or result is not None:
                     return f"{step} can fire"
                 return f"{step} cannot fire; unmet guard: {guard}"
         upcoming = next((f"{s.step} ({s})" for s in self.trace.steps[self.position :]), "none")
@@ -148,6 +192,12 @@ class Session:
     def take(self, name: str) -> str:
         """Replace the rest of the trace with the step `name`."""
         model = self.trace.model
+        if self.trace.is_widened:
+            for step, result in self.continuations().items():
+                if is_named(step, name) and isinstance(result, Trace):
+                    self.trace = result
+                    return self.go(result.length)
+            return self.why(name)
         for step in enabled_steps(model, self.state):
             if is_named(step, name):
                 # A step that raised did not change the state, so it is dropped.

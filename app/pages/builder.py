@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from roamcheck.checker.explorer.outlook import Lookahead
+from roamcheck.checker.traces.elapsed import format_seconds
 from roamcheck.checker.traces.fates import TrackedMessage, consume_message
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
@@ -90,7 +91,7 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
     """
     trace = presenter.trace
     steps = trace.merged_steps
-    states = [trace.vectors[0], *(step.after for step in steps)]
+    states = [trace.displayed_vectors[0], *(step.displayed_states[1] for step in steps)]
     numbers = [0, *(step.number for step in steps)]  # the last step of each row
     messages = messages_by_row(trace, next_steps or (), numbers)
     arrows = presenter.arrows(messages)
@@ -194,7 +195,8 @@ def end_caption(trace: Trace) -> str:
     if trace.violation is None:
         return "End of the trace"
     if trace.loop_start is not None:
-        return f"↻ Repeats forever from step {trace.loop_start + 1}."
+        period = "" if trace.period is None else f", every {format_seconds(trace.period)}"
+        return f"↻ Repeats forever from step {trace.loop_start + 1}{period}."
     if (prop := property_of(trace)) is None:
         # The only violation without a property of the model is an exception.
         return "✗ A handler raises an exception."

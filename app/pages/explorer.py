@@ -39,6 +39,7 @@ from roamcheck.checker.traces.replay import (
     with_violation,
 )
 from roamcheck.checker.traces.trace import Trace, TraceStep, live_node, with_times
+from roamcheck.checker.traces.widened import ImpossibleTiming, extended
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
@@ -101,6 +102,15 @@ def disabled_if_raising(step: Step) -> Step:
             return Disabled("no handler raises")
 
     return replace(step, act=act)
+
+
+def with_time(trace: Trace, step: TraceStep) -> TraceStep:
+    """Return a step that follows the trace, with its time. Raises ImpossibleTiming."""
+    if not trace.is_widened:
+        return next(with_times([step], trace.time or 0))
+    timed = extended(trace, *[replace(step, count=1)] * step.count).steps[-1]
+    elapsed = max(0, round((timed.time or 0) - (trace.time or 0), 6))
+    return replace(step, time=timed.time, elapsed=elapsed, real_states=timed.real_states)
 
 
 class Explorer:
@@ -212,10 +222,12 @@ class Explorer:
         trace = self.trace(path, selected)
         states = trace.vectors
         state = trace.vectors[-1]
-        successors = [*self.successor_steps(trace)][:MAX_NEXT_STEPS]
+        impossible: list[str] = []
+        successors = [*self.successor_steps(trace, impossible.append)][:MAX_NEXT_STEPS]
         first_visit = states.index(state)
         # The execution has closed a cycle if its last state also occurred earlier.
-        is_cycle = trace.violation is None and first_visit < len(path.steps)
+        # Equal states of a widened model may differ in real time.
+        is_cycle = trace.violation is None and first_visit < trace.length and not trace.is_widened
         view = view_of(replace(trace, loop_start=first_visit) if is_cycle else trace, successors)
         # No later step undoes the violation of a safety property.
         has_failed = (
@@ -227,10 +239,12 @@ class Explorer:
             "must fail" if s.error or has_failed else self.outlook_label(s.after, selected)
             for s in successors
         ]
+        if trace.is_widened:  # the look-ahead does not solve for real times
+            marks = [mark.replace("can fail", "might fail") for mark in marks]
         if trace.violation is None:
             # A longer wait repeats a tick that is already counted.
             single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
-            view = self.with_progress_headline(view, path, selected, single_marks)
+            view = self.with_progress_headline(view, trace, selected, single_marks)
             view = self.with_earlier_violation(view, states)
         if is_cycle:
             detail = f"This is the same state as after step {first_visit}."
@@ -240,7 +254,7 @@ class Explorer:
         return page.render_page(
             view,
             side=self.render_sidebar(path, selected, error, states),
-            end=self.render_next_steps(path, state, selected, choices),
+            end=self.render_next_steps(path, state, selected, choices, impossible),
             navigation=self.render_navigation(path, selected),
             notice=edit_notice(self.digests),
         )
@@ -268,8 +282,13 @@ class Explorer:
                     return with_violation(trace, name, None, None)
         return trace
 
-    def successor_steps(self, trace: Trace) -> Iterator[TraceStep]:
-        """Yield the steps that can follow the trace, numbered as rows of the chart."""
+    def successor_steps(
+        self, trace: Trace, on_impossible: Callable[[str], None] = lambda _: None
+    ) -> Iterator[TraceStep]:
+        """Yield the steps that can follow the trace, numbered as rows of the chart.
+
+        `on_impossible` gets a line for each step that only widened durations enable.
+        """
         state = trace.vectors[-1]
         has_failed = trace.steps and trace.steps[-1].error
         indices = [] if has_failed else self.graph.enabled(self.graph.node_of(state))
@@ -283,7 +302,10 @@ class Explorer:
                 # A clock tick is offered twice: once alone, and once repeated until something
                 # changes.
                 for option in (step, *self.longer_wait(step)):
-                    yield from with_times([replace(option, number=next(numbers))], trace.time or 0)
+                    try:
+                        yield replace(with_time(trace, option), number=next(numbers))
+                    except ImpossibleTiming as impossible:
+                        on_impossible(f"{option.step}: {impossible.conflict}")
 
     def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
         """Yield a clock tick, repeated until the set of enabled steps changes, as a single step.
@@ -316,21 +338,22 @@ class Explorer:
         return "" if outlook is None else outlook.label
 
     def with_progress_headline(
-        self, view: TraceView, path: Execution, selected: str, marks: list[str]
+        self, view: TraceView, trace: Trace, selected: str, marks: list[str]
     ) -> TraceView:
         """Return the view with the headline for an execution that shows no violation.
 
         `marks` has a label for each enabled step. "can fail" and "must fail" mean that the selected
         property can be violated after that step.
         """
-        steps = len(path.steps)
+        steps = trace.length
         risky = sum(mark.endswith("fail") for mark in marks)
         position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
         enabled = f"{len(marks)} {'step is' if len(marks) == 1 else 'steps are'} enabled"
         if not marks:
             detail = "No step is enabled."
         elif risky:
-            detail = f"{enabled}; after {risky} of them “{selected}” can still be violated."
+            can = "might" if trace.is_widened else "can"
+            detail = f"{enabled}; after {risky} of them “{selected}” {can} still be violated."
         else:
             detail = f"{enabled}."
         return replace(
@@ -343,11 +366,13 @@ class Explorer:
         state: State,
         selected: str,
         choices: Iterable[tuple[TraceStep, Row, str]],
+        impossible: Iterable[str],
     ) -> str:
         """Return HTML with a link for each enabled step, and the list of disabled ones.
 
         `state` is the last state of `path`. Each of `choices` is an enabled step, its row in the
-        chart, and a mark such as "safe" or "must fail" for the selected property.
+        chart, and a mark such as "safe" or "must fail" for the selected property. `impossible`
+        describes the steps that have no real time.
         """
         lines = []
         for step, row, mark in choices:
@@ -361,7 +386,8 @@ class Explorer:
                 f'<li><a href="{href}"><b>+</b><span><em>{label}</em>{badge}</span></a></li>'
             )
         heading = "Enabled steps" if lines else "No step is enabled"
-        disabled = "".join(f"<li>{escape(line)}</li>" for line in self.disabled_steps(state))
+        reasons = (*impossible, *self.disabled_steps(state))
+        disabled = "".join(f"<li>{escape(line)}</li>" for line in reasons)
         summary = "<summary>Disabled steps</summary>"
         details = f'<details class="disabled">{summary}<ul>{disabled}</ul></details>'
         steps = f'<p class="next">{heading}</p><ol class="coming">{"".join(lines)}</ol>'
@@ -483,7 +509,15 @@ class Explorer:
         failure = failure_of(model, explored)  # may raise RebuildModel
         verdict = explored.verdicts["found"]
         if isinstance(verdict, Violated):
-            return Execution((*path.steps, *verdict.counterexample.steps), path.initial)
+            found = Execution((*path.steps, *verdict.counterexample.steps), path.initial)
+            try:
+                self.trace(found)
+            except ImpossibleTiming as impossible:
+                return (
+                    f"The shortest path to {condition} is impossible: {impossible.conflict}."
+                    " Another path may be possible."
+                )
+            return found
         if failure is not None:
             return f"The search for {condition} stopped at an exception: {failure.violation}"
         if explored.complete:

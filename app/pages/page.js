@@ -206,7 +206,7 @@ function describeStep() {
   const held = (m) => (step.net.connections.length && isBlocked(step.net, m.from, m.to) ? ' <span class="bad">is held by the partition</span>' : "");
   const pending = inFlight().map((m) => `<li>${esc(m.from)} → ${esc(m.to)}: ${button(m)}${held(m)}</li>`).join("");
   $("in-flight").innerHTML = pending && `<h2>In flight</h2><ul>${pending}</ul>`;
-  $("now").innerHTML = `<h2>${current ? `${data.numbers[current]}. ` : ""}${esc(step.headline)}</h2><ul>${items.map((i) => `<li>${i}</li>`).join("")}</ul>${lines}`;
+  $("now").innerHTML = `<h2>${current && data.numbers[current] !== data.numbers[current - 1] ? `${data.numbers[current]}. ` : ""}${esc(step.headline)}</h2><ul>${items.map((i) => `<li>${i}</li>`).join("")}</ul>${lines}`;
 }
 
 function describeMessage(m) {

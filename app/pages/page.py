@@ -152,7 +152,9 @@ def step_items(view: TraceView) -> Iterator[str]:
     """Yield a clickable list item for each step."""
     for index, (number, row) in enumerate(zip(view.step_numbers, view.rows, strict=True)):
         mark = " <i>◆ critical step</i>" if index == view.point_of_no_return else ""
-        markup = f"<b>{number or ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
+        markup = (
+            f"<b>{number if row.steps else ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
+        )
         title = escape(row.headline)
         yield f'<li><button data-step="{index}" title="{title}">{markup}</button></li>'
 

@@ -15,8 +15,9 @@ from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.result import Result
 from roamcheck.checker.system import ModelBuilder
 from roamcheck.checker.text import escape_controls, wrap_words
+from roamcheck.checker.traces.replay import build_trace
 from roamcheck.checker.traces.timing import Conflict
-from roamcheck.checker.traces.widened import ImpossibleTiming, confirmed_trace
+from roamcheck.checker.traces.widened import ImpossibleTiming
 from roamcheck.checker.verdicts.diagnosis import Diagnosis, limit_text
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
@@ -86,7 +87,7 @@ def impossible_growth(system: BuildableNetwork) -> Conflict | None:
         search = CycleSearch(model, system.network, budget)
         search.run()
         if search.growth is not None:
-            confirmed_trace(system, model, search.growth, engine="")
+            build_trace(system, model, search.growth, engine="")
 
     try:
         replace(system, merges_dicts=False).with_model(execute_growth)

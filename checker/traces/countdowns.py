@@ -8,14 +8,15 @@ wherever the items went, and what has no tag is new. No rule of any fault is rep
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
 from roamcheck.model.compiler.branching import NodeAction
 from roamcheck.model.compiler.channels import Timed
 from roamcheck.model.compiler.durations import parse_duration
-from roamcheck.model.compiler.layout import has_tag
+from roamcheck.model.compiler.faults.time import has_minimum_delay
+from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.effects import Branch
 from roamcheck.model.interface import (
     Disabled,
@@ -29,7 +30,9 @@ from roamcheck.model.interface import (
     step_input,
 )
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values.identity import ExactTuple, is_same
+from roamcheck.nodes.values.identity import ExactTuple, identity, is_same
+
+from .elapsed import Microseconds
 
 FIRST_TAG = 10**18  # above any counter
 # Maps an item's timer name (None for a queued item) and its two counters to new counters.
@@ -90,6 +93,25 @@ def tags_in(value: Any) -> list[int]:
     return tags
 
 
+def layout_of(model: Model) -> NetworkLayout:
+    """Return the layout from which a timed model was compiled."""
+    action = next(step.act.action for step in model.steps if isinstance(step.act, Branch))
+    assert isinstance(action, NodeAction)
+    assert isinstance(action.layout, NetworkLayout)
+    return action.layout
+
+
+def without_countdowns(model: Model, state: State) -> dict[str, object]:
+    """Return by slot name what a state has in common with its counterparts on other scales."""
+    values: list[Any] = [*state]
+    is_fifo = layout_of(model).policy.is_fifo
+    for slot in model.steps[-1].footprint.appends:
+        value = recounted(state[slot], lambda *_: (0, 0))
+        is_bag = isinstance(value, tuple) and not is_fifo  # its order depends on the counters
+        values[slot] = sorted(map(identity, value)) if is_bag else identity(value)
+    return {spec.name: value for spec, value in zip(model.layout.slots, values, strict=True)}
+
+
 class Countdowns:
     """The countdowns of an execution, by tag. `states[n]` is the tagged state after event n."""
 
@@ -97,9 +119,7 @@ class Countdowns:
         self.model = model
         self.tick = model.steps[-1]
         self.slots = self.tick.footprint.appends  # the timed ones
-        action = next(step.act.action for step in model.steps if isinstance(step.act, Branch))
-        assert isinstance(action, NodeAction)
-        self.layout: Any = action.layout
+        self.layout = layout_of(model)
         self.latency = parse_duration(self.layout.net.latency, "latency", is_maximum=True)
         self.by_tag: dict[int, Countdown] = {}
         self.states: list[State] = []
@@ -131,9 +151,8 @@ class Countdowns:
         if timer is not None:
             label = f"timer {timer!r} of {name}"
             return label, *parse_duration(self.layout.timers(value)[timer], label)
-        # Only a message between two different nodes has a minimum delay.
-        is_local = has_tag(name, "wish") or name[0] == name[1]
-        return "latency", 0 if is_local else self.latency[0], self.latency[1]
+        low, high = self.latency
+        return "latency", low if has_minimum_delay(self.layout, name) else 0, high
 
     def follow(self, executed: ExecutedStep | None) -> None:
         """Add an event: a step other than the tick, or None for a moment when nothing happens."""
@@ -197,11 +216,7 @@ class Countdowns:
     def lossy_channel(self, executed: ExecutedStep) -> Slot | None:
         """Return the FIFO channel of a loss, or None if the step is a move of that name."""
         arguments = dict(executed.step.arguments)
-        slot: Slot | None = self.layout.slot.get((arguments.get("from"), arguments.get("to")))
-        if slot is None:
-            return None
-        # Parallel connections have further channels, of which the step reads only its own.
-        return next(each for each in executed.step.footprint.reads if each in self.slots)
+        return self.layout.slot.get((arguments.get("from", ""), arguments.get("to", "")))
 
     def refire_loss(self, executed: ExecutedStep, channel: Slot) -> tuple[list[int], State]:
         """As `refire`, for a loss from a FIFO channel.
@@ -225,6 +240,18 @@ class Countdowns:
             lost -= 1
         after[channel] = (*queue[:lost], *queue[lost + 1 :], *new[last:])
         return [queue[lost].latest], ExactTuple(after)
+
+    def remaining(self, times: Sequence[int], event: int, now: int) -> State:
+        """Return the state after an event, with the time that remains at `now` on each counter."""
+
+        def recount(_: str | None, __: int, tag: int) -> tuple[int, int]:
+            countdown = self.by_tag[tag]
+            age = now - times[countdown.start]
+            low, high = max(0, countdown.low - age), max(0, countdown.high - age)
+            return Microseconds(low), Microseconds(high)
+
+        values = enumerate(self.states[event])
+        return tuple(recounted(v, recount) if slot in self.slots else v for slot, v in values)
 
     def stops_time(self, tag: int, event: int) -> bool:
         """Return whether the item, if it is overdue, keeps time from passing after this event."""

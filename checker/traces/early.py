@@ -17,8 +17,8 @@ from roamcheck.checker.verdicts.findings import Finding, Findings
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 
+from .replay import build_trace
 from .trace import Trace
-from .widened import confirmed_trace
 
 # A search that ends sooner than this leaves its violations to the final report. Processor time
 # makes that independent of the machine's load. The clock is for a search that waits, as on Spark.
@@ -99,7 +99,7 @@ class Announcer:
         self.builder.verify()
         system = self.builder.system
         try:
-            trace = confirmed_trace(
+            trace = build_trace(
                 system, model, moved.path, moved.name, engine=self.engine, seed=self.seed
             )
         except ReplayMismatch:

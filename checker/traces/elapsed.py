@@ -6,6 +6,12 @@ from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds
 from roamcheck.model.interface import Step
 
 
+class Microseconds(int):
+    """A countdown in real time, in place of one in ticks."""
+
+    __slots__ = ()
+
+
 def tick_seconds(step: Step) -> float:
     """Return how long a step takes: 0 for all but the tick."""
     return float(dict(step.arguments).get("seconds", 0)) if step.action == "tick" else 0

@@ -19,6 +19,7 @@ from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
 from . import fates
 from .connection_names import End
+from .elapsed import is_tick
 from .fates import CUT_OFF, DELIVERED, DROPPED, FATE_TEXTS, HELD, RETURNED
 from .published import message_kind
 from .trace import Presenter, Trace, TraceStep
@@ -61,7 +62,7 @@ def format_step(trace: Trace, number: int) -> str:
     else:
         step = trace.steps[number - 1]
         shown = []
-        lines = [*presenter.step_lines(step)]
+        lines = trace.lines_of(number) if trace.is_widened else [*presenter.step_lines(step)]
         # A step that raised has changed nothing, so show the slots that it read.
         if step.error is not None:
             lines += trace.conclusion()
@@ -92,6 +93,7 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
             "sends": fates.send_records(messages, step.number),
             **({} if (end := step_end(step)) is None else name_record(step, end)),
             **({} if step.time is None else {"time": step.time}),
+            **({"seconds": str(step.elapsed)} if step.real_states and is_tick(step.step) else {}),
         }
         for step in trace.steps
     ]
@@ -138,17 +140,18 @@ def mermaid(trace: Trace) -> str:
     ]
     # A note over the first and the last lifeline spans them all.
     everyone = f"{ids[names[0]]},{ids[names[-1]]}"
-    for step in trace.merged_steps:
-        # A merged step stands for `count` ticks, so this is the position before the first.
-        if trace.loop_start == step.number - step.count:
+    cycle_row = trace.cycle_row
+    for row, step in enumerate(trace.merged_steps):
+        if row == cycle_row:
             lines.append("loop forever")
         if (payload := presenter.transmitted(step)) is not None:
             lines.append(mermaid_arrow(step, payload, ids))
         else:
             over = ",".join(ids[name] for name in actors(step)) or everyone
-            lines.append(f"Note over {over}: {step.number}. {escape_mermaid(str(step))}")
+            number = f"{step.number}. " if step.count else ""
+            lines.append(f"Note over {over}: {number}{escape_mermaid(str(step))}")
         # Messages that a broken link or connection removes in this step get a crossed arrow.
-        for message in messages:
+        for message in messages if step.count else ():
             returns_at_once = message.fate == RETURNED and message.returned_at == message.ended_at
             if message.ended_at == step.number and (
                 message.fate in (DROPPED, CUT_OFF) or returns_at_once
@@ -215,7 +218,7 @@ def itf(trace: Trace) -> str:
     names = [spec.name for spec in trace.model.layout.slots]
     states = [
         {"#meta": {"index": i}, **itf_state(names, s, trace.system.presenter)}
-        for i, s in enumerate(trace.vectors)
+        for i, s in enumerate(trace.displayed_vectors)
     ]
     for name in names:
         for state, value in zip(states, with_maps([state[name] for state in states]), strict=True):
@@ -233,6 +236,10 @@ def itf(trace: Trace) -> str:
         "vars": names,
         "states": states,
     }
+    if trace.is_widened:
+        data["#meta"]["countdowns"] = "microseconds"
+    if trace.period is not None:
+        data["#meta"]["period"] = trace.period
     if trace.loop_start is not None:
         # The omitted state's action is kept as "back": the step that closes the cycle.
         states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]

@@ -13,8 +13,8 @@ from roamcheck.checker.verdicts.verdict import Exploration, Reachable, Unknown, 
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 
+from .replay import build_trace
 from .trace import TraceSource
-from .widened import confirmed_trace
 
 
 def with_findings(
@@ -47,7 +47,7 @@ def confirm(finding: Finding, system: TraceSource, model: Model) -> Finding | No
     if (moved := finding.moved_to(model)) is None:
         return None
     try:
-        confirmed_trace(system, model, moved.path, moved.name, engine="")
+        build_trace(system, model, moved.path, moved.name, engine="")
     except ReplayMismatch:
         return None
     return moved

@@ -1,6 +1,7 @@
-"""The file format `roamcheck-network-trace/1`: a header line, then one line per step.
+"""The file format `roamcheck-network-trace`: a header line, then one line per step.
 
-The file names its network but holds no code, so replaying it needs the model.
+The file names its network but holds no code, so replaying it needs the model. Version 2 is for
+widened models: it adds their horizon to the header, and to a step the ticks that precede it.
 
 The exact digests of a state hold details of the interpreter. So a file also names the version of
 Python that wrote it, and has *portable* digests, which any other version compares instead.
@@ -25,7 +26,7 @@ from roamcheck.checker.storage.manifests import reject_newer
 from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.compiler.text import digest_text
-from roamcheck.model.formats import NETWORK_TRACE
+from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.values.identity import SCALARS, canonical, former_canonical
 from roamcheck.nodes.values.snapshot import Digested
@@ -37,6 +38,7 @@ from .trace import Trace, TraceStep
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
+MAX_TICKS = 1_000_000  # before one step; more than any search takes
 TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
@@ -160,7 +162,7 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     """
     violation = trace.violation or Violation("")
     header = {
-        "format": NETWORK_TRACE,
+        "format": NETWORK_TRACE if trace.is_widened else NETWORK_TRACE_1,
         **inputs,
         **({} if (lanes := lane_count(trace.model)) == 1 else {"lanes": lanes}),
         "property": trace.property or "",
@@ -176,7 +178,15 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         "python": PYTHON,
         "portable_digests": [*map(portable_digest, trace.vectors)],
     }
-    steps = [{"do": s.action, **s.arguments, "digest": state_digest(s.after)} for s in trace.steps]
+    steps = [
+        {
+            "do": step.action,
+            **step.arguments,
+            **({"ticks": len(step.ticks)} if step.ticks else {}),
+            "digest": state_digest(step.after),
+        }
+        for step in trace.steps
+    ]
     return "".join(jsonlines.encode_line(line) + "\n" for line in [header, *steps])
 
 
@@ -212,11 +222,10 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     def require(key: str, is_valid: bool) -> None:
         if not is_valid:
             actual = json.dumps(data.get(key))[:60]
-            raise FileError(
-                f"{location}: {key} = {actual} is not valid in the format {NETWORK_TRACE}"
-            )
+            raise FileError(f"{location}: {key} = {actual} is not valid in the format {marker}")
 
-    require("format", data.get("format") == NETWORK_TRACE)
+    marker = NETWORK_TRACE if data.get("format") == NETWORK_TRACE else NETWORK_TRACE_1
+    require("format", data.get("format") == marker)
     for key, types in HEADER_TYPES.items():
         require(key, type(data.get(key)) in types)
     conjunct, values = data["breach"].get("conjunct"), data["breach"].get("values")
@@ -225,6 +234,8 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     for key in TEXT_LISTS:
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))
     require("lanes", data.get("lanes") is None or 1 <= data["lanes"] <= MAX_LANES)
+    for key in ("tick_microseconds", "horizon_ticks"):
+        require(key, marker == NETWORK_TRACE_1 if data.get(key) is None else data[key] > 0)
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     violation = Violation(conjunct, tuple(values.items()))
@@ -244,9 +255,17 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
 
 def parse_step(location: str, line: str, number: int) -> RecordedStep:
     data = parse_object(location, line)
+    ticks = data.pop("ticks", 0)
+    if type(ticks) is not int or not 0 <= ticks <= MAX_TICKS:
+        raise FileError(f'{location}: "ticks" must be a whole number from 0 to {MAX_TICKS:,}')
     if not {"do", "digest"} <= data.keys() or not all(isinstance(v, str) for v in data.values()):
         raise FileError(f'{location}: expected a step with "do", "digest" and only string values')
     action, digest = data.pop("do"), data.pop("digest")
     return RecordedStep(
-        number=number, kind=action, arguments=tuple(data.items()), message=None, digest=digest
+        number=number,
+        kind=action,
+        arguments=tuple(data.items()),
+        message=None,
+        digest=digest,
+        ticks=ticks,
     )

@@ -26,6 +26,7 @@ class RecordedStep:
     arguments: tuple[tuple[str, str], ...]
     message: Any  # None if the step consumes none, or the format does not store it
     digest: str  # of the state after the step
+    ticks: int = 0  # those of a widened model that precede the step
 
     def __str__(self) -> str:
         return f"{self.kind}({', '.join(value for _, value in self.arguments)})"

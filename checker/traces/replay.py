@@ -10,6 +10,9 @@ from functools import partial
 from roamcheck.checker.system import System
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
 from roamcheck.checker.verdicts.verdict import Counterexample
+from roamcheck.model.compiler.durations import MICROSECONDS
+from roamcheck.model.compiler.faults.ticks import Scale, is_widened, scale_of
+from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState
@@ -18,10 +21,12 @@ from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from .connection_names import UNNAMED
+from .countdowns import layout_of, without_countdowns
 from .elapsed import is_tick, tick_seconds
 from .recording import RecordedStep, Recording, is_same_violation
 from .trace import Presenter, Trace, TraceSource, TraceStep, with_times
 from .violations import ReferenceSpace, find_violations, is_recurrent
+from .widened import ImpossibleTiming, in_real_time
 from .wording.display import display_violation
 
 MAX_STEPS_LISTED = 8
@@ -68,6 +73,8 @@ def build_trace(
 ) -> Trace:
     """Execute `path` and, given a `property`, confirm the violation. Raises ReplayMismatch.
 
+    In a widened model, that is ImpossibleTiming if the exact durations rule the path out.
+
     `engine` and `seed` record how the path was found. Only a `Counterexample` can have a cycle or
     an expected violation.
     """
@@ -83,18 +90,30 @@ def build_trace(
         state = step.after
     trace = Trace(system, model, path.initial, tuple(with_times(steps)), engine=engine, seed=seed)
     if property is None:
-        return trace
+        return in_real_time(trace)
     if isinstance(path, Counterexample):
         return with_violation(trace, property, path.loop, path.violation)
     return with_violation(trace, property, loop=None, expected=None)
+
+
+def has_real_times(system: TraceSource, model: Model, name: str, path: Counterexample) -> bool:
+    """Return whether a counterexample to the property `name` satisfies the exact durations."""
+    if not is_widened(system.branch_limits):
+        return True
+    try:
+        build_trace(system, model, path, name, engine="")
+    except ReplayMismatch:
+        return False
+    return True
 
 
 def with_violation(trace: Trace, name: str, loop: int | None, expected: Violation | None) -> Trace:
     """Evaluate property `name` on the trace. Of several violations, `expected` is preferred.
 
     Return the trace with that violation, or raise ReplayMismatch if it shows none. `loop` is the
-    number of steps before the cycle, or None for a finite trace.
+    number of steps before the cycle, with every tick, or None for a finite trace.
     """
+    trace = trace.unfolded
     prop = next((prop for prop in trace.model.properties if prop.name == name), None)
     error = trace.steps[-1].error if trace.steps else None
     # A string is the reason why there is no violation. NO_EXCEPTION is the built-in property that
@@ -114,11 +133,14 @@ def with_violation(trace: Trace, name: str, loop: int | None, expected: Violatio
     if isinstance(violations, str):
         raise no_violation_error(trace, violations)
     violation = next((v for v in violations if is_same_violation(v, expected)), violations[0])
-    return replace(trace, property=name, violation=violation, loop_start=loop)
+    return in_real_time(replace(trace, property=name, violation=violation, loop_start=loop))
 
 
 def no_violation_error(trace: Trace, reason: str) -> ReplayMismatch:
-    return ReplayMismatch(f"all {trace.length} steps replay, but {reason}", trace.length)
+    length = trace.length
+    with suppress(ImpossibleTiming):
+        length = in_real_time(trace).length
+    return ReplayMismatch(f"all {length} steps replay, but {reason}", length)
 
 
 def replay_recording(system: System, recording: Recording) -> Trace:
@@ -175,6 +197,10 @@ def relabellings(presenter: Presenter, model: Model, recording: Recording) -> It
         if len(steps) == header.loop:
             cycle_start = state
         recorded = recording.steps[len(steps)]
+        ticks = execute_ticks(presenter, model, recorded, state)
+        if isinstance(ticks, Disabled):
+            continue
+        state = ticks[-1].after if ticks else state
         matches = []
         for index, step in enumerate(model.steps):
             if step.action == recorded.kind:
@@ -203,18 +229,22 @@ def replay_as_labelled(system: System, recording: Recording, model: Model) -> Tr
     try:
         steps = replay_steps(system.presenter, model, recording, corrections)
         # A correction may drop steps, so the rest and the start of the cycle are renumbered.
-        loop = header.loop and sum(step.number <= header.loop for step in steps)
+        loop = header.loop and sum(len(s.ticks) + 1 for s in steps if s.number <= header.loop)
         steps = tuple(
             replace(step, number=number) for number, step in enumerate(with_times(steps), 1)
         )
         trace = Trace(system, model, header.initial, steps, engine=header.engine, seed=header.seed)
-        if header.property is not None:
+        if header.property is None:
+            trace = in_real_time(trace)
+        else:
             trace = with_violation(trace, header.property, loop, header.violation)
             if not recording.has_violation(trace.violation):
                 actual = trace.violation and display_violation(trace.violation)
                 raise no_violation_error(trace, f"they show another violation: {actual}")
             for prop in model.properties:
-                if prop.name == header.property and not is_recurrent(model, prop, trace.vectors):
+                if prop.name == header.property and not is_recurrent(
+                    model, prop, trace.unfolded.vectors
+                ):
                     raise no_violation_error(trace, "the last state is not on a cycle")
     except ReplayMismatch as error:
         raise ReplayMismatch("; ".join([str(error), *corrections]), error.executed) from None
@@ -234,6 +264,11 @@ def replay_steps(
     state = model.initial_states[header.initial]
     steps = []
     for recorded in recording.steps:
+        ticks = execute_ticks(presenter, model, recorded, state)
+        if isinstance(ticks, Disabled):
+            reason = f"time cannot pass before {recorded}; unmet guard: {ticks.guard}"
+            raise step_mismatch(model, state, recorded.number, reason)
+        state = ticks[-1].after if ticks else state
         mismatch = partial(step_mismatch, model, state, recorded.number)
         index = indices.get((recorded.kind, frozenset(recorded.arguments)))
         if index is None:
@@ -267,9 +302,30 @@ def replay_steps(
                 "the trace predates a correction that changes the effect of step"
                 f" {recorded.number}, {recorded}: {correction}"
             )
-        steps.append(step)
+        steps.append(replace(step, ticks=ticks))
         state = step.after
     return tuple(steps)
+
+
+def execute_ticks(
+    presenter: Presenter, model: Model, recorded: RecordedStep, state: State
+) -> tuple[TraceStep, ...] | Disabled:
+    """Execute the ticks that a file has folded into a step."""
+    ticks = []
+    while len(ticks) < recorded.ticks:
+        if (tick := next_tick(presenter, model, state)) is None:
+            return Disabled(why_disabled(model, model.steps[-1], state) or "the model is timed")
+        ticks.append(tick)
+        state = tick.after
+    return tuple(ticks)
+
+
+def next_tick(presenter: Presenter, model: Model, state: State) -> TraceStep | None:
+    """Return the tick from `state`, without a number. None if it is disabled or changes nothing."""
+    if not is_tick(model.steps[-1]):
+        return None
+    tick = execute_step(presenter, model, 0, len(model.steps) - 1, state)
+    return tick if isinstance(tick, TraceStep) and tick.after != state else None
 
 
 def is_recorded(recording: Recording, step: TraceStep | Disabled) -> bool:
@@ -319,12 +375,64 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
 
 def path_in(model: Model, trace: Trace) -> Execution:
     """Return the trace's path in another build of its model, where indices may differ."""
+    if is_rescaled(model, trace) and (path := path_by_times(model, trace)):
+        return path
+    trace = trace.unfolded
     # Builds that merge different dict orders number a handler's outcomes differently, so steps are
     # then matched by their effects rather than their labels.
     if merged_nodes(model.initial_states[0]) != merged_nodes(trace.vectors[0]):
         with suppress(StopIteration):
             return path_by_content(model, trace)
     return Execution(indices_in(model, (step.step for step in trace.steps)), trace.initial_index)
+
+
+def is_rescaled(model: Model, trace: Trace) -> bool:
+    """Return whether the model's ticks are no mere subdivision of those of the trace."""
+    if model is trace.model or model_tick(model) is None:
+        return False
+    scale = model_scale(model)
+    return scale != model_scale(trace.model) and (scale.is_widened or trace.is_widened)
+
+
+def model_scale(model: Model) -> Scale:
+    layout = layout_of(model)
+    return scale_of(layout.net, layout.branch_limits)
+
+
+def path_by_times(model: Model, trace: Trace) -> Execution | None:
+    """Find a timed trace in a model on another scale; None if it has no counterpart there.
+
+    Rounding every time down to a tick keeps each duration within its widened bounds.
+    """
+    presenter = trace.system.presenter
+    tick = model_scale(model).tick
+    # Equal messages may differ in age, so several states can match.
+    paths: dict[State, tuple[int, ...]] = {model.initial_states[trace.initial_index]: ()}
+    now = 0
+    for step in trace.steps:
+        time = round((step.time or 0) * MICROSECONDS) // tick
+        expected = without_countdowns(trace.model, step.after).items()
+        similar = [i for i, each in enumerate(model.steps) if each.action == step.action]
+        found = {}
+        for start, path in paths.items():
+            state = start
+            count = 0
+            while count < time - now and (waited := next_tick(presenter, model, state)):
+                state = waited.after
+                count += 1
+            prefix = path + (len(model.steps) - 1,) * count
+            if is_tick(step.step):
+                found[state] = prefix
+                continue
+            for index in similar:
+                taken = execute_step(presenter, model, 0, index, state)
+                if isinstance(taken, TraceStep) and bool(taken.error) == bool(step.error):
+                    content = without_countdowns(model, taken.after)
+                    if all(content.get(name) == value for name, value in expected):
+                        found.setdefault(taken.after, (*prefix, index))
+        paths = found
+        now = time
+    return next((Execution(path, trace.initial_index) for path in paths.values()), None)
 
 
 def indices_in(model: Model, steps: Iterable[Step]) -> tuple[int, ...]:
@@ -344,7 +452,11 @@ def refined(model: Model, step: Step) -> list[Step]:
 
 def position_in(model: Model, trace: Trace, position: int) -> int:
     """Return how many steps of a later build of the model the first steps of the trace become."""
-    return sum(len(refined(model, step.step)) for step in trace.steps[:position])
+    prefix = replace(trace, steps=trace.steps[:position], loop_start=None)
+    if is_rescaled(model, trace) and (moved := path_by_times(model, prefix)):
+        return len(moved.steps)
+    path = (each for step in prefix.steps for each in (*step.ticks, step))
+    return sum(len(refined(model, step.step)) for step in path)
 
 
 def merged_nodes(state: State) -> list[bool]:
@@ -369,7 +481,7 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
 
     def effect(step: TraceStep) -> tuple[object, ...]:
         # The candidate steps have no elapsed time and no names, so the comparison omits both.
-        headline = str(replace(step, time=None, names_before=UNNAMED))
+        headline = str(replace(step, time=None, elapsed=None, names_before=UNNAMED))
         return headline, step.error and summarize(step.error), content(step.after)
 
     start = content(trace.vectors[0])

@@ -35,6 +35,7 @@ from .recording import RecordedStep, Recording
 from .replay import Execution, build_trace, with_violation
 from .trace import Trace
 from .violations import ReferenceSpace, find_violations, is_recurrent, why_unfair
+from .widened import ImpossibleTiming
 
 MAX_STATES = 20_000
 MAX_ROUNDS = 100  # of a cycle that does not close, for example because it increments a counter
@@ -91,7 +92,7 @@ class ScheduleResult:
     def lines(self) -> list[str]:
         """Return the answer, without the trace."""
         lines = [self.summary, *self.details]
-        if self.status is Status.IMPOSSIBLE:
+        if self.step is not None:
             lines.append("enabled instead:" if self.enabled else "no step is enabled instead")
             lines += [f"  {label}" for label in self.enabled]
         return lines if self.exit_code is ExitCode.VIOLATED else [*lines, CAVEAT]
@@ -132,6 +133,8 @@ class Turn:
 def turns_of(model: Model, recording: Recording) -> Iterator[Turn]:
     tick = next((i for i, step in reversed([*enumerate(model.steps)]) if is_tick(step)), None)
     for recorded in recording.steps:
+        if tick is not None:
+            yield from [Turn(recorded, [tick])] * recorded.ticks
         seconds = dict(recorded.arguments).get("seconds", "")
         if tick is not None and recorded.kind == "tick" and re.fullmatch(r"[\d.e-]+", seconds):
             # New durations may need a finer tick, and then several cover the same time.
@@ -225,6 +228,15 @@ class ScheduleSearch:
         self.unfairness: str | None = None  # why a cycle that still closes is no violation
 
     def run(self) -> ScheduleResult:
+        try:
+            return self.judge()
+        except ImpossibleTiming as impossible:
+            text = "the schedule is no longer possible in real time"
+            start = self.trace_of(execution(self.points[0]))
+            reason = f"Reason: {impossible.conflict}."
+            return self.result(Status.IMPOSSIBLE, text, start, reason)
+
+    def judge(self) -> ScheduleResult:
         if (trace := self.explore() or self.violating_cycle()) is not None:
             return self.remains(trace)
         if self.failure is not None:
@@ -380,7 +392,12 @@ class ScheduleSearch:
             return None
         if not is_recurrent(self.model, self.prop, states):
             return None
-        return with_violation(self.trace_of(path), self.prop.name, loop, self.header.violation)
+        try:
+            return with_violation(self.trace_of(path), self.prop.name, loop, self.header.violation)
+        except ImpossibleTiming:
+            # Another path to the same points may have real times, and is not explored.
+            self.doubt = "only widened durations let these steps violate the property"
+            return None
 
     def violating_cycle(self) -> Trace | None:
         """Look for a violation among the cycles that combine several outcomes of a step."""
@@ -444,11 +461,12 @@ class ScheduleSearch:
         return ScheduleResult(status, summary, self.header.property, trace, details)
 
     def remains(self, trace: Trace) -> ScheduleResult:
-        extra = trace.length - len(self.turns)
+        recorded = self.header.length if trace.is_widened else len(self.turns)
+        extra = trace.length - recorded
         if trace.loop_start is not None:
             where = f"by the cycle of steps {trace.loop_start + 1}–{trace.length}"
         elif extra < 0:
-            where = f"already after {trace.length} of the {count_steps(len(self.turns))}"
+            where = f"already after {trace.length} of the {count_steps(recorded)}"
         elif extra > 0 and self.loop is None:
             where = f"after the recorded steps and {extra} more"
         else:

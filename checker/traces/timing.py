@@ -15,15 +15,16 @@ ticks the suggestion is always right. The times of a lasso's cycle repeat with a
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import accumulate
 from math import gcd
 from typing import NamedTuple
 
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.time import model_tick
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, State
 
 from .countdowns import Countdowns, ExecutedStep
 from .differences import Constraint, Solution, solve_differences
@@ -58,8 +59,9 @@ class Timing:
     """Times in microseconds that satisfy every bound."""
 
     times: tuple[int, ...]  # after each step; a tick leads to the time of the next event
-    period: int | None = None  # of a lasso's cycle
-    countdowns: Countdowns | None = field(default=None, compare=False, repr=False)
+    period: int | None  # of a lasso's cycle
+    # Maps a number of events and a time to the state then, whose counters are `Microseconds`.
+    state_at: Callable[[int, int], State] = field(compare=False, repr=False)
 
 
 class Deadline(NamedTuple):
@@ -78,7 +80,7 @@ def solve(
     With `loop_start`, `steps[loop_start:]` must be able to repeat forever while time diverges.
     """
     if not steps:
-        return Timing(())
+        return Timing((), None, lambda *_: ())
     return Problem(model, steps, loop_start).solve()
 
 
@@ -95,6 +97,7 @@ class Problem:
         events: list[ExecutedStep | None] = [steps[k] for k in positions]
         self.suggested = [0, *(ticks[k] for k in positions)]  # by event, the time on ticks
         self.suggested_period = 0
+        self.total_ticks = ticks[-1]
         self.prefix = len(events)  # the number of events before the cycle
         if loop_start is not None:
             self.prefix = sum(k < loop_start for k in positions)
@@ -222,33 +225,28 @@ class Problem:
     def timing(self, solution: Solution) -> Timing:
         """Return the time after each step, given those of the events."""
         events, period = solution
-        if self.loop_start is None:
-            end = self.final_time(events) if is_tick(self.steps[-1].step) else events[-1]
-            loop_time = 0
+        if self.loop_start is not None:
+            end = events[self.prefix + 1] + period  # the first event of the next round
         else:
-            # The cycle begins after the prefix, and one period before a time after its last event.
-            loop_time = max(events[self.prefix], events[-1] - period)
-            end = loop_time + period
+            end = self.final_time(events) if is_tick(self.steps[-1].step) else events[-1]
+        upcoming = [*events[1:], end]
         times = []
         event = 0
-        for position, each in enumerate(self.steps):
-            if not is_tick(each.step):
-                event += 1
-                times.append(events[event])
-            elif (
-                self.loop_start is not None and position < self.loop_start and event == self.prefix
-            ):
-                times.append(loop_time)
-            else:
-                times.append(events[event + 1] if event < self.count else end)
-        return Timing(tuple(times), None if self.loop_start is None else period, self.countdowns)
+        for each in self.steps:
+            times.append(upcoming[event])
+            event += not is_tick(each.step)
+        if self.loop_start is not None and event == self.prefix:  # only time passes in the cycle
+            times[self.loop_start :] = [end] * (len(times) - self.loop_start)
+        state_at = partial(self.countdowns.remaining, events)
+        return Timing(tuple(times), None if self.loop_start is None else period, state_at)
 
     def final_time(self, events: Sequence[int]) -> int:
-        """Return how long a trace that ends in ticks waits: until all is overdue, if it can."""
+        """Return how long a trace that ends in ticks waits: as they suggest, while it matters."""
         countdowns = self.countdowns
         due = {
             tag: events[countdowns.by_tag[tag].start] + countdowns.by_tag[tag].high
             for tag in countdowns.places[-1]
         }
         urgent = [time for tag, time in due.items() if countdowns.stops_time(tag, self.count)]
-        return max(events[-1], min(urgent, default=max(due.values(), default=0)))
+        suggested = events[-1] + self.total_ticks - self.suggested[-1]
+        return max(events[-1], min(suggested, max(due.values(), default=0), *urgent))

@@ -21,6 +21,7 @@ from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
 from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.faults.ticks import is_widened
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
@@ -30,7 +31,8 @@ from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
 from .connection_names import UNNAMED, ConnectionNames
-from .elapsed import is_tick, tick_seconds
+from .countdowns import Countdowns
+from .elapsed import format_seconds, is_tick, tick_seconds
 from .fates import TrackedMessage
 from .links import LinkSlots
 from .published import message_data, message_kind
@@ -90,13 +92,29 @@ class TraceStep:
     error: Exception | None = None
     events: Sequence[Event] = field(default=(), compare=False)  # the handler calls of a network
     time: float | None = None  # seconds elapsed after the step, in timed mode
-    count: int = 1  # in `Trace.merged_steps`: how many ticks, up to `number`, this stands for
+    # In `Trace.merged_steps`: how many ticks, up to `number`, this stands for. It is 0 for a wait
+    # that is only displayed.
+    count: int = 1
+    # The next three are for widened models; see `widened.py`.
+    elapsed: float | None = None  # the seconds since the previous step
+    ticks: tuple[TraceStep, ...] = field(default=(), compare=False)  # those that lead to `before`
+    real_states: tuple[State, State] | None = field(default=None, compare=False)
     names_before: ConnectionNames = field(default=UNNAMED, compare=False)  # set by `Trace`
 
     @property
     def names_after(self) -> ConnectionNames:
         """The trace's names for the tcp connections, with those that this step opens."""
         return self.names_before.after(self)
+
+    @property
+    def label(self) -> str:
+        """The number as displayed. A wait that is no step of the trace has none."""
+        return str(self.number) if self.count else ""
+
+    @property
+    def displayed_states(self) -> tuple[State, State]:
+        """`before` and `after`. In a widened model, their countdowns are in real time."""
+        return self.real_states or (self.before, self.after)
 
     @property
     def message(self) -> Any:
@@ -164,6 +182,7 @@ class Trace:
     engine: str = ""  # what found it
     seed: int | None = None
     warnings: tuple[str, ...] = ()
+    period: float | None = None  # in a widened model, the seconds that the cycle takes
 
     def __post_init__(self) -> None:
         """Give each step the names of the tcp connections, which depend on the steps before it."""
@@ -185,7 +204,7 @@ class Trace:
     def slot_lines(self, position: int, slot: int) -> Iterable[str]:
         """Format one slot of the state after `position` steps in full."""
         label = self.model.layout.slots[slot].name
-        value = self.vectors[position][slot]
+        value = self.displayed_vectors[position][slot]
         names = self.connection_names(position)
         holder = LinkSlots.of(self.model).holder(slot)
 
@@ -209,16 +228,79 @@ class Trace:
         return 0.0 if model_tick(self.model) else None
 
     @builtins.property
+    def is_widened(self) -> bool:
+        """Whether the model's durations are widened, so that its ticks do not tell the time."""
+        return is_widened(self.system.branch_limits) and model_tick(self.model) is not None
+
+    @builtins.property
+    def unfolded(self) -> Trace:
+        """The trace with a step for every tick, and so the whole path through the model."""
+        if not any(step.ticks for step in self.steps):
+            return self
+        path = (each for step in self.steps for each in (*step.ticks, step))
+        steps = tuple(replace(s, number=number, ticks=()) for number, s in enumerate(path, 1))
+        prefix = self.steps[: self.loop_start]
+        loop_start = self.loop_start and sum(len(step.ticks) + 1 for step in prefix)
+        return replace(self, steps=steps, loop_start=loop_start)
+
+    @builtins.property
     def merged_steps(self) -> list[TraceStep]:
-        """The steps as displayed: consecutive ticks become one, unless the cycle starts between."""
+        """The steps as displayed: consecutive ticks become one, unless the cycle starts between.
+
+        In a widened model, a wait comes before each step that is later than the one before it.
+        """
         merged: list[TraceStep] = []
         for step in self.steps:
+            if step.elapsed and not is_tick(step.step):
+                merged.append(self.wait_before(step))
             is_repeat = merged and merged[-1].index == step.index and is_tick(step.step)
             if is_repeat and merged[-1].number != self.loop_start:
                 merged[-1] = replace(step, before=merged[-1].before, count=merged[-1].count + 1)
             else:
                 merged.append(step)
         return merged
+
+    def wait_before(self, step: TraceStep) -> TraceStep:
+        """Return the passing of time that precedes a step, as a tick that counts as no step."""
+        state = step.displayed_states[0]
+        return replace(
+            step,
+            number=step.number - 1,
+            index=len(self.model.steps) - 1,
+            consumed=None,
+            after=step.before,
+            error=None,
+            events=(),
+            count=0,
+            real_states=(state, state),
+        )
+
+    def lines_of(self, number: int) -> list[str]:
+        """Describe a step or the run of ticks that it ends, and any wait that precedes it."""
+        *earlier, step = replace(self, steps=self.steps[:number]).merged_steps
+        waits = [wait for wait in earlier[-1:] if not wait.count]
+        return [line for each in (*waits, step) for line in self.system.presenter.step_lines(each)]
+
+    @builtins.property
+    def cycle_row(self) -> int | None:
+        """The index in `merged_steps` at which the cycle begins."""
+        positions = [step.number - step.count for step in self.merged_steps]
+        return positions.index(self.loop_start) if self.loop_start in positions else None
+
+    @builtins.property
+    def repetition(self) -> str:
+        """The cycle of a lasso in words."""
+        assert self.loop_start is not None
+        period = "" if self.period is None else f", every {format_seconds(self.period)}"
+        return f"steps {self.loop_start + 1}–{self.length} repeat forever{period}"
+
+    @builtins.property
+    def displayed_vectors(self) -> list[State]:
+        """As `vectors`. In a widened model, their countdowns are in real time."""
+        initial = self.model.initial_states[self.initial_index]
+        if self.is_widened:
+            initial = Countdowns(self.model, initial).remaining([0], 0, 0)
+        return [initial, *(step.displayed_states[1] for step in self.steps)]
 
     @builtins.property
     def vectors(self) -> list[State]:
@@ -365,11 +447,9 @@ class Trace:
 
     def _repr_html_(self) -> str:
         rows = [
-            (str(s.number), str(s), "\n".join(map(str, s.displayed_changes)))
-            for s in self.merged_steps
+            (s.label, str(s), "\n".join(map(str, s.displayed_changes))) for s in self.merged_steps
         ]
-        cycle = self.loop_start
-        footer = [] if cycle is None else [f"steps {cycle + 1}–{self.length} repeat forever"]
+        footer = [] if self.loop_start is None else [self.repetition]
         footer += [line.removeprefix("   ") for line in self.conclusion()]
         return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
 
@@ -501,7 +581,7 @@ class Presenter(ABC):
     def step_lines(self, step: TraceStep) -> Iterator[str]:
         """Yield the step's headline and changes."""
         span = f" (steps {step.number - step.count + 1}–{step.number})" if step.count > 1 else ""
-        yield f"{step.number:>4}  {step}{span}"
+        yield f"{step.label:>4}  {step}{span}"
         yield from (f"{INDENT}{change}" for change in step.displayed_changes)
 
     def recurrence(self, trace: Trace) -> str | None:
@@ -519,9 +599,9 @@ class Presenter(ABC):
         `count` ticks.
         """
         lines: list[str] = []
-        for step, step_lines in zip(trace.merged_steps, steps, strict=True):
-            if (position := step.number - step.count) == trace.loop_start:
-                cycle = f"steps {position + 1}–{trace.length}"
-                lines.append(f"     ---- cycle: {cycle} repeat forever ----")
+        cycle_row = trace.cycle_row
+        for row, step_lines in enumerate(steps):
+            if row == cycle_row:
+                lines.append(f"     ---- cycle: {trace.repetition} ----")
             lines += step_lines
         return "\n".join(map(escape_controls, [*lines, *trace.conclusion()]))

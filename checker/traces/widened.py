@@ -1,38 +1,70 @@
-"""Replay a path that a search has found, and require real times for it if the model is widened."""
+"""Turn a path through a widened model into a trace in real time.
+
+The ticks of such a model say little about when a step happens, and their number is an accident of
+the search. So they are folded into the step that follows them, and the times come from `solve`.
+"""
 
 from __future__ import annotations
 
-from roamcheck.checker.verdicts.verdict import Counterexample
-from roamcheck.model.compiler.faults.ticks import is_widened
-from roamcheck.model.interface import Model
+from dataclasses import replace
+
+from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .replay import Execution, build_trace
+from .elapsed import is_tick
 from .timing import Conflict, solve
-from .trace import Trace, TraceSource
+from .trace import Trace, TraceStep
 
 
 class ImpossibleTiming(ReplayMismatch):
     """A path exists only because durations were widened."""
 
-    def __init__(self, conflict: Conflict) -> None:
-        super().__init__(str(conflict))
+    def __init__(self, conflict: Conflict, executed: int = 0) -> None:
+        super().__init__(f"the steps are not possible in real time: {conflict}", executed)
         self.conflict = conflict
 
 
-def confirmed_trace(
-    system: TraceSource,
-    model: Model,
-    path: Execution | Counterexample,
-    property: str | None = None,
-    *,
-    engine: str,
-    seed: int | None = None,
-) -> Trace:
-    """As `build_trace`. Raises ImpossibleTiming if the exact durations rule the path out."""
-    trace = build_trace(system, model, path, property, engine=engine, seed=seed)
-    if is_widened(system.branch_limits):
-        timing = solve(model, trace.steps, trace.loop_start)
-        if isinstance(timing, Conflict):
-            raise ImpossibleTiming(timing)
-    return trace
+def in_real_time(trace: Trace) -> Trace:
+    """Return the trace of a widened model with real times, and any other trace as it is.
+
+    Raises ImpossibleTiming. A run of ticks remains a step only where no other step follows it: at
+    the end of the trace, and before its cycle.
+    """
+    if not trace.is_widened:
+        return trace
+    trace = trace.unfolded
+    timing = solve(trace.model, trace.steps, trace.loop_start)
+    if isinstance(timing, Conflict):
+        raise ImpossibleTiming(timing, sum(not is_tick(step.step) for step in trace.steps))
+    steps: list[TraceStep] = []
+    ticks: list[TraceStep] = []
+    loop_start = trace.loop_start
+    event = previous = 0
+    for step, time in zip(trace.steps, timing.times, strict=True):
+        if is_tick(step.step) and step.number not in (trace.loop_start, trace.length):
+            ticks.append(step)
+            continue
+        before = timing.state_at(event, previous if is_tick(step.step) else time)
+        event += not is_tick(step.step)
+        timed = replace(
+            step,
+            number=len(steps) + 1,
+            time=time / MICROSECONDS,
+            elapsed=(time - previous) / MICROSECONDS,
+            ticks=tuple(ticks),
+            real_states=(before, timing.state_at(event, time)),
+        )
+        steps.append(timed)
+        if step.number == trace.loop_start:
+            loop_start = len(steps)
+        ticks = []
+        previous = time
+    period = timing.period and timing.period / MICROSECONDS
+    return replace(trace, steps=tuple(steps), loop_start=loop_start, period=period)
+
+
+def extended(trace: Trace, *steps: TraceStep) -> Trace:
+    """Return a plain execution with further steps. Raises ImpossibleTiming."""
+    path = enumerate((*trace.unfolded.steps, *steps), 1)
+    numbered = tuple(replace(step, number=number) for number, step in path)
+    return in_real_time(Trace(trace.system, trace.model, trace.initial_index, numbered))

@@ -22,6 +22,7 @@ from roamcheck.checker.storage.files import require_writable_folder
 from roamcheck.checker.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.system import ModelBuilder, System
 from roamcheck.checker.traces.early import Announcer, ViolationListener
+from roamcheck.checker.traces.replay import has_real_times
 from roamcheck.checker.traces.trace import Trace
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.findings import Findings
@@ -81,7 +82,7 @@ def search_system(
         if name in lengths and prop.discovery and prop.trace:
             discovery = replace(prop.discovery, shortest=lengths[name])
             properties[name] = replace(
-                prop, discovery=discovery, shortest=prop.trace.length <= lengths[name]
+                prop, discovery=discovery, shortest=prop.trace.unfolded.length <= lengths[name]
             )
     return replace(result, properties=properties)
 
@@ -125,9 +126,9 @@ def search_model(
     verdicts = {}
     for index, name in sampler.names.items():
         if name in sampler.counterexamples:
-            verdicts[name] = Violated(
-                shrink(sampler.graph, index, sampler.counterexamples[name].counterexample)
-            )
+            found = sampler.counterexamples[name].counterexample
+            is_real = partial(has_real_times, builder.system, model, name)
+            verdicts[name] = Violated(shrink(sampler.graph, index, found, is_real=is_real))
     undecided = {p.name: sampler.verdict(i, str(options)) for i, p in enumerate(model.properties)}
     undecided |= {name: Unknown(why) for name, why in sampler.disagreements.items()}
     stats = Stats(
@@ -218,7 +219,9 @@ def shortest_lengths(traces: Mapping[str, Trace], max_states: int, model: Model)
     model = replace(model, properties=tuple(p for p in model.properties if p.name in traces))
     # Only a lasso needs the states beyond a known trace. One more level shows which are quiescent.
     has_liveness = any(prop.kind in LIVENESS_KINDS for prop in model.properties)
-    max_depth = None if has_liveness else max(trace.length for trace in traces.values()) + 1
+    max_depth = (
+        None if has_liveness else max(trace.unfolded.length for trace in traces.values()) + 1
+    )
     exploration = auto.explore(model, max_states=max_states, max_depth=max_depth)
     paths = {
         name: path_of(exploration.verdicts[name]) for name in shortest_traces(model, exploration)

@@ -6,7 +6,7 @@ minimal, and may violate the property for a different reason than the original.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from itertools import combinations
 from random import Random
@@ -28,14 +28,18 @@ def shrink(
     property_index: int,
     counterexample: Counterexample,
     bfs_budget: int = BFS_BUDGET,
+    is_real: Callable[[Counterexample], bool] = lambda _: True,
 ) -> Counterexample:
     """Return a counterexample to the same property that is no longer than the original.
 
     Each pass greedily accepts its first improvement. The search for shortcuts expands at most
     `bfs_budget` states; if that covers the model, the result is a shortest counterexample.
+
+    In a widened model, `is_real` says whether a path has real times. Once the counterexample has,
+    it keeps them.
     """
     try:
-        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget)
+        shrinker = _Shrinker(graph, property_index, counterexample, bfs_budget, is_real)
     except _StopShrinking:  # the counterexample cannot be executed on this graph
         return counterexample
     try:
@@ -67,12 +71,19 @@ class _Shrinker:
     """
 
     def __init__(
-        self, graph: LazyGraph, property_index: int, counterexample: Counterexample, bfs_budget: int
+        self,
+        graph: LazyGraph,
+        property_index: int,
+        counterexample: Counterexample,
+        bfs_budget: int,
+        is_real: Callable[[Counterexample], bool],
     ) -> None:
         self.graph = graph
         self.property_index = property_index
         self.step_budget = STEP_BUDGET
         self.bfs_budget = bfs_budget
+        self.is_real = is_real
+        self.has_real_run = False
         best = self.execute(
             counterexample.initial, counterexample.steps, len(counterexample.steps), settle=False
         )
@@ -104,6 +115,11 @@ class _Shrinker:
                 self.step_budget -= 1
             if self.property_index == EXCEPTION:
                 run.choices()  # records an exception in the last state
+            if run.violations and self.step_budget >= 0:
+                is_real = self.is_real(run.counterexample(self.property_index))
+                if self.has_real_run and not is_real:
+                    return None
+                self.has_real_run = is_real  # every caller adopts a failing run
         except RebuildModel:  # not worth repeating the search for
             return None
         if self.step_budget < 0:

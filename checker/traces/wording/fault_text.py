@@ -13,7 +13,7 @@ from roamcheck.checker.traces.connection_names import (
     learned_end,
     opened_connections,
 )
-from roamcheck.checker.traces.elapsed import format_seconds, tick_seconds
+from roamcheck.checker.traces.elapsed import Microseconds, format_seconds, tick_seconds
 from roamcheck.checker.traces.fates import (
     CUT_OFF,
     FATE_TEXTS,
@@ -46,7 +46,12 @@ def fault_headline(step: TraceStep) -> str | None:
     match step.action, step.arguments:
         case "tick", {"seconds": _}:
             clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
-            return f"time advances by {format_seconds(step.count * tick_seconds(step.step))}{clock}"
+            seconds = step.count * tick_seconds(step.step) if step.elapsed is None else step.elapsed
+            return (
+                f"time advances by {format_seconds(seconds)}{clock}"
+                if seconds
+                else "no time passes"
+            )
         case "partition", {"a": a, "b": b}:
             # Each side is a comma-separated list of nodes; several are shown as a set.
             a, b = (
@@ -233,11 +238,13 @@ def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
         return {}
     # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
     return {
-        name: f"due in {format_microseconds(earliest * tick, latest * tick)}"
-        if latest
-        else "due now"
-        for name, earliest, latest in node.clocks
+        name: format_due(*(n if isinstance(n, Microseconds) else n * tick for n in counters))
+        for name, *counters in node.clocks
     }
+
+
+def format_due(earliest: int, latest: int) -> str:
+    return f"due in {format_microseconds(earliest, latest)}" if latest else "due now"
 
 
 def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
@@ -245,7 +252,7 @@ def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
     # A tick counts every timer down, which is not worth listing.
     if tick_seconds(step.step):
         return
-    for spec, old, new in zip(step.model.layout.slots, step.before, step.after, strict=True):
+    for spec, old, new in zip(step.model.layout.slots, *step.displayed_states, strict=True):
         if isinstance(old, NodeState) and isinstance(new, NodeState):
             before, after = timer_deadlines(step.model, old), timer_deadlines(step.model, new)
             # The timer that fires disappears too, but is not cancelled.
@@ -258,6 +265,8 @@ def timer_changes(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def format_ticks(earliest: int, latest: int) -> str:
+    if isinstance(latest, Microseconds):
+        return format_due(earliest, latest)
     span = f"{earliest}–{latest}" if earliest < latest else str(latest)
     return f"due in {span} {'tick' if latest == 1 else 'ticks'}"
 

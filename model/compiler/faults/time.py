@@ -122,7 +122,7 @@ class Time(Fault):
         if name not in self.timed_slots:
             return inner
         is_channel = name in self.layout.channels or name in self.layout.further_lanes
-        earliest = self.latency[0] if is_channel and name[-2] != name[-1] else 0
+        earliest = self.latency[0] if has_minimum_delay(self.layout, name) else 0
 
         def append(value: Any, items: tuple[Any, ...]) -> Value:
             if items[0] is TICK:  # an unordered channel must be sorted again
@@ -209,6 +209,11 @@ class Time(Fault):
             # One guard per action that serves a timed slot (its `source`).
             guards=tuple(deadline(action) for action in factory.actions if action.source in slots),
         )
+
+
+def has_minimum_delay(layout: NetworkLayout, name: SlotName) -> bool:
+    """Return whether the slot holds messages between two different nodes."""
+    return (name in layout.channels or name in layout.further_lanes) and name[-2] != name[-1]
 
 
 def deadline(action: Action) -> Guard:

@@ -31,6 +31,7 @@ from .view import Arrow, Row, TraceView, truncate
 Point = tuple[float, float]
 NEARBY_ARROWS = 12  # how many earlier and later arrows a label avoids; keeps the layout fast
 MIN_PITCHES = ((5, 104), (7, 72), (inf, 64))  # up to this many lanes: pixels between lifelines
+PARALLEL_PITCH = 200  # parallel connections need room for their bars and names
 ROW_HEIGHTS = ((12, 46), (24, 38), (inf, 32))  # up to this many steps: pixels per row
 FATE_LABELS = {
     LOST: "lost",
@@ -130,7 +131,8 @@ def fit_chart(view: TraceView) -> Chart:
     min_pitch = next(pixels for limit, pixels in MIN_PITCHES if lanes <= limit)
     # The pitch is the distance between lifelines, in pixels. It grows to fit the longest label, but
     # only until all lanes together take 480 pixels.
-    pitch = max(min_pitch, min(int(longest) + 16, 480 // max(1, lanes)))
+    wanted = max(int(longest) + 16, PARALLEL_PITCH if has_parallel_connections(view) else 0)
+    pitch = max(min_pitch, min(wanted, 480 // max(1, lanes)))
     base_height = next(pixels for limit, pixels in ROW_HEIGHTS if view.last <= limit)
     # Add height to the rows until every arrow has room for a label, or else keep the tallest.
     for extra in (0, 14, 30):
@@ -138,6 +140,15 @@ def fit_chart(view: TraceView) -> Chart:
         if len(chart.labels) == len(view.arrows):
             break
     return chart
+
+
+def has_parallel_connections(view: TraceView) -> bool:
+    """Return whether a node ever has two live connections to one peer."""
+    for topology in view.topologies:
+        pairs = [(end.node, end.peer) for end in topology.connections if end.is_live]
+        if len({*pairs}) < len(pairs):
+            return True
+    return False
 
 
 def draw_cross(x: float, y: float) -> str:

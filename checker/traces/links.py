@@ -88,6 +88,15 @@ class LinkSlots:
         ]
         return ended + live
 
+    def newest(self, state: Sequence[Any], node: str, peer: str) -> int | None:
+        """Return the node's number for the connection that its sends use by default, if any."""
+        for slot, pair in self.ends.items():
+            if pair == (node, peer):
+                return state[slot][-1].number if state[slot] else None
+        # With one lane, it is the live connection or else the last ended one.
+        numbers = [end.number for end in self.connections(state) if end[:2] == (node, peer)]
+        return numbers[-1] if numbers else None
+
     def unknown_ends(self, state: Sequence[Any]) -> list[tuple[str, str, int]]:
         """Return (node, peer, provisional number) for the ends whose node has yet to learn."""
         return [

@@ -79,7 +79,7 @@ def fault_headline(step: TraceStep) -> str | None:
                 return f"the connections between {a} and {b} time out"
             return f"the connection between {a} and {b} times out"
         case "learn", {"node": node, "of": peer} if learned := learned_end(step):
-            name = step.names_before.name(*learned.provisional)
+            name = step.names_after.name(*learned.end)
             if any(event == "opened" for event, _ in connection_calls(step.events)):
                 return f"{node} learns that its dial to {peer} has made connection {name}"
             return f"{node} accepts connection {name} from {peer}"

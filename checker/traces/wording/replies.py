@@ -11,10 +11,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from roamcheck.checker.traces.connection_names import connection_calls
-from roamcheck.checker.traces.fates import DELIVERED, TrackedMessage
+from roamcheck.checker.traces.fates import CUT_OFF, DELIVERED, TrackedMessage
+from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
 
 from .paths import excerpt
@@ -55,11 +57,21 @@ def is_directed(step: TraceStep, message: TrackedMessage) -> bool:
     )
 
 
+def on_newest_connection(step: TraceStep, message: TrackedMessage) -> TrackedMessage:
+    """Name the connection of a send that vanished, and so entered no connection's queue."""
+    pair = message.sender, message.receiver
+    if (number := LinkSlots.of(step.model).newest(step.after, *pair)) is None:
+        return message
+    return replace(message, connection_name=step.names_after.name(*pair, number))
+
+
 def exchanges(trace: Trace, messages: Sequence[TrackedMessage]) -> Iterator[Exchange]:
     """Yield each message that seems to be a reply, with its request."""
     sent: dict[int, list[TrackedMessage]] = defaultdict(list)
     received: dict[int | None, TrackedMessage] = {}
     for message in messages:
+        if message.connection_name is None and message.fate == CUT_OFF and message.sent_at:
+            message = on_newest_connection(trace.steps[message.sent_at - 1], message)
         if message.connection_name is not None:
             sent[message.sent_at].append(message)
             if message.fate == DELIVERED:

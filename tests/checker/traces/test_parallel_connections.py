@@ -169,6 +169,18 @@ def test_only_a_reply_that_names_no_connection_gets_a_note(names_connection):
     assert bool(trace.notes) != names_connection
 
 
+def test_a_reply_that_vanishes_on_a_newer_connection_gets_a_note():
+    nodes = {"a": Echo("b", names_connection=False), "b": Peer("a")}
+    network = Network(nodes, links=[], transport="tcp", disconnects=1)
+    # Ways 1 to 4 end connection 0, with each choice of the greetings that survive.
+    trace = scripted(
+        network, "relink(a", "relink(b", "disconnect(a, b, disconnects, 5)", "deliver(b"
+    )
+    assert "echo is sent but cut off" in str(trace)
+    (note,) = trace.system.presenter.notes(trace)
+    assert "on connection 1, its newest, but hi 0 came on connection 0" in note
+
+
 # ---- simulation ----------------------------------------------------------------------------------
 
 
@@ -226,8 +238,12 @@ def test_a_dropped_dial_is_reported_but_does_not_fail_a_strict_check(engine):
     assert "at most 1 dialled per peer" in str(result)
 
 
+@pytest.mark.integration
 def test_a_random_search_reports_a_dropped_dial():
-    assert any("was dropped" in text for text in search(repeated_dials(), examples=20).warnings)
+    assert any(
+        "was dropped" in text
+        for text in search(repeated_dials(), examples=20, strategy="random").warnings
+    )
 
 
 @pytest.mark.parametrize(("connections", "limit"), [(2, "at most 2"), (ALL, "any number")])

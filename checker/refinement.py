@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from itertools import permutations
+from itertools import combinations, combinations_with_replacement, product
 from math import gcd
 from typing import NoReturn
 
@@ -165,10 +165,11 @@ def common_divisor(durations: Sequence[Duration]) -> int:
 
 
 def keeps_order(tick: int, durations: Sequence[Duration]) -> bool:
-    """Return whether each duration that ends before another can end still does so on `tick`."""
+    """Return whether each duration that outlasts one or two others in a row does so on `tick`."""
     rounded = Scale(tick).rounded
+    chains = [*combinations(durations, 1), *combinations_with_replacement(durations, 2)]
     return all(
-        rounded(first.low, first.high)[1] < rounded(second.low, second.high)[0]
-        for first, second in permutations(durations, 2)
-        if first.high < second.low
+        sum(rounded(each.low, each.high)[1] for each in chain) < rounded(long.low, long.high)[0]
+        for chain, long in product(chains, durations)
+        if sum(each.high for each in chain) < long.low
     )

@@ -10,6 +10,7 @@ from roamcheck.checker import refinement
 from roamcheck.checker.check import check_system
 from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.traces.timing import Duration
 from roamcheck.model.compiler.faults import ticks
 from roamcheck.model.compiler.faults.ticks import Scale
 from support.oracle.generator import PHASES, avoids, random_network, with_class_nodes
@@ -135,6 +136,15 @@ def test_an_impossible_path_is_never_reported(options):
     result = check(lease(3_550, 3_600, 0.001), **options)
     assert statuses(result) == SAFE
     assert "with intervals widened" in result.heading()[1]
+
+
+def test_a_narrow_margin_selects_its_tick_at_once():
+    durations = [
+        Duration("expiry", 10_000_000, 10_000_000),
+        Duration("latency", 0, 1_000_000),
+        Duration("release", 8_990_000, 8_990_000),
+    ]
+    assert refinement.finer_scale(Scale(1_000_000, 4), durations) == Scale(10_000, 1_000)
 
 
 def test_few_ticks_stay_exact():

@@ -178,8 +178,8 @@ class Countdowns:
             oldest = min(copies, key=lambda each: each.latest)
             step = replace(step, footprint=replace(narrowed, message=oldest))
             used = [oldest.latest]
-        elif step.action == "lose" and (channel := self.lossy_channel(executed)) is not None:
-            return self.refire_loss(executed, channel)
+        elif step.action == "lose" and (lossy := self.lossy_channel(executed)) is not None:
+            return self.refire_loss(executed, lossy)
         elif step.serves in self.slots and isinstance(state[step.serves], NodeState):
             if step.action == "timeout":
                 used = [self.prepare_timeout(executed, state)]

@@ -311,7 +311,7 @@ def execute_ticks(
     presenter: Presenter, model: Model, recorded: RecordedStep, state: State
 ) -> tuple[TraceStep, ...] | Disabled:
     """Execute the ticks that a file has folded into a step."""
-    ticks = []
+    ticks: list[TraceStep] = []
     while len(ticks) < recorded.ticks:
         if (tick := next_tick(presenter, model, state)) is None:
             return Disabled(why_disabled(model, model.steps[-1], state) or "the model is timed")

@@ -1,12 +1,12 @@
 """Real times for timed executions, judged by playing them on exact ticks."""
 
 import re
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from random import Random
 
 import pytest
 
-from roamcheck import load, replay
+from roamcheck import Network, Open, load, replay
 from roamcheck.app.pages import export as pages
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.countdowns import without_countdowns
@@ -134,3 +134,37 @@ def test_period_grows_until_the_cycle_fits():
     assert solve_differences(2, cycle, unit=2) == ([0, 7], 8)
     at_most_six = Constraint(0, 0, -6, periods=1)
     assert at_most_six in solve_differences(2, [*cycle, at_most_six], unit=2)
+
+
+@dataclass(frozen=True)
+class Dialler:
+    peer: str
+
+    def start(self):
+        return self, [Open(self.peer)]
+
+    def opened(self, peer, instead_of):
+        return self, [(peer, "hello"), (peer, "hello")]
+
+    def link_up(self, peer):
+        return self, [(peer, "hello")]
+
+    def receive(self, sender, message):
+        return self
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("scale", [Scale(SECOND), Scale(2 * SECOND, horizon=4)], ids=str)
+def test_parallel_connections_have_times_that_can_be_played(scale):
+    nodes = {"a": Dialler("b"), "b": Dialler("a")}
+    network = Network(nodes, links=[], transport="tcp", latency=(1, 3), disconnects=1)
+    system = load(network).with_branch_limits(scale.as_limits())
+    actions = set()
+    for seed in range(8):
+        system, model, steps, loop_start = random_walk(system, seed)
+        timing = solve(model, steps, loop_start)
+        assert isinstance(timing, Timing) or scale.is_widened
+        if isinstance(timing, Timing):
+            assert can_be_played(network, system, model, steps, timing, loop_start)
+            actions |= {step.action for step in steps}
+    assert {"learn", "deliver"} <= actions

@@ -192,6 +192,7 @@ class Check:
             record_failure(watched, exploration.failed)
             with self.discarding_checkpoint():
                 latest = self.result_of(model, exploration)
+                latest = self.refinement.with_real_rest(latest, model, self.options.max_states)
         result = latest if self.earlier is None else combine(self.earlier, latest)
         error = self.error_to_exclude(latest)
         if error is None:

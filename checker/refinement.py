@@ -21,24 +21,28 @@ from roamcheck.model.compiler.faults.ticks import (
     exact_scale,
     round_ticks,
 )
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.violation import Violation
 
+from .engines import auto
 from .loading.network_builder import BuildableNetwork, ChangeScale
 from .result import PropertyResult, Result
 from .system import ModelBuilder
-from .traces.replay import build_trace
+from .traces.replay import Execution, build_trace
 from .traces.timing import Conflict, Duration
 from .traces.widened import ImpossibleTiming
 from .verdicts.exit_code import ExitCode
 from .verdicts.findings import Finding
-from .verdicts.verdict import Mistimed
+from .verdicts.verdict import Holds, Mistimed
 
 HORIZON_FACTOR = 4
 MAX_HORIZON = 100_000  # ticks, each of which is a step of a trace
 # A tick that divides the durations is worth this many times more ticks: it leaves no slack.
 EXACTNESS_FACTOR = 4
 AFFORDABLE_TICKS = 10_000  # in one duration; up to here, exact ticks may succeed where others fail
+# Its counterexamples are the paths to quiescent states.
+RESTS = Property("rests", PropertyKind.QUIESCENT, (Predicate((), lambda _: Violation("at rest")),))
 
 
 @dataclass
@@ -67,6 +71,29 @@ class Refinement:
             if is_trusted or prop.trace is not None
         }
         return replace(result, properties={**result.properties, **known})
+
+    def with_real_rest(self, result: Result, model: Model, max_states: int | None) -> Result:
+        """Withdraw each `holds` of `at_rest` unless a real execution reaches a quiescent state.
+
+        Otherwise widening could hide that there was nothing to check.
+        """
+        at_rest = (prop.name for prop in model.properties if prop.kind is PropertyKind.QUIESCENT)
+        names = [name for name in at_rest if isinstance(result[name].verdict, Holds)]
+        if self.scale is None or not names:
+            return result
+        found = auto.explore(replace(model, properties=(RESTS,)), max_states=max_states, first=True)
+        if found.interrupted:
+            raise KeyboardInterrupt
+        if (path := found.paths.get(RESTS.name)) is None:
+            return result
+        try:
+            build_trace(self.builder.system, model, Execution(path.steps, path.initial), engine="")
+        except ImpossibleTiming as impossible:
+            why = f"not checked: on the way to a quiescent state, {impossible.conflict}"
+            verdict = Mistimed(why, impossible.conflict, path.length)
+            doubted = {name: replace(result[name], verdict=verdict, bounds=None) for name in names}
+            return replace(result, properties={**result.properties, **doubted})
+        return result
 
     def next_scale(self, result: Result) -> Scale | None:
         """Return a scale without the result's shortest impossible path; None if there is none."""

@@ -270,3 +270,26 @@ def test_a_property_that_raises_in_an_impossible_state_is_no_error():
         return 1 / holder_first(holder, server) > 0
 
     assert check(replace(lease(19.8, 20, 0.1), always=[divides]))["divides"].ok
+
+
+class StoppingEcho(Echo):
+    def receive(self, sender, message):
+        if not self.rang:
+            super().receive(sender, message)
+
+
+def is_anything(watcher):
+    return True
+
+
+@pytest.mark.integration
+def test_at_rest_needs_a_real_quiescent_state(monkeypatch):
+    def widen(builder):
+        builder.system = builder.system.with_branch_limits(Scale(1_000_000, 4).as_limits())
+
+    resting = replace(lease(3_000, 3_600, 0.001), at_rest=[both_ring], at_last=[])
+    assert check(resting)["both_ring"].ok
+    monkeypatch.setattr(NetworkBuilder, "allow_widening", widen)
+    nodes = {"watcher": StoppingEcho("other", 0.5), "other": StoppingEcho("watcher", 0.5)}
+    result = check(Network(nodes, latency=(0.1, 0.1), at_rest=[is_anything]))
+    assert result["is_anything"].reason == "not checked: no state is quiescent"

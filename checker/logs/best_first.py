@@ -174,6 +174,8 @@ class Frontier:
             last_stage = Stage.FAULT if self.may_speculate else Stage.FAIR
             if stage < last_stage:
                 self.push(visit, Stage(stage + 1))
+        if self.is_greedy and search.layout.lanes > 1:
+            matches = search.in_dialling_order(matches)
         for match in reversed(matches):  # the newest visit is taken first
             # A step is assumed if it runs a handler that no log records.
             is_assumed = search.is_assumed(match)
@@ -255,6 +257,8 @@ class LogSearch(StepSelector):
         # Faults make steps depend on each other, so the exact pass decides and has no extra limit.
         if self.has_fault_model:
             exact = self.explore(Frontier(self))
+            if exact.gave_up and greedy.lines > exact.lines and not greedy.is_complete:
+                return replace(greedy, gave_up=True)
             return greedy if greedy.is_complete and greedy.rank >= exact.rank else exact
         if greedy.gave_up or isinstance(self.layout, World):  # a scenario's local steps commute
             return greedy

@@ -85,12 +85,13 @@ class StepSelector(Matcher):
     def commutes(self, step: Step) -> bool:
         """Return whether a greedy search takes the step as soon as it matches.
 
-        That holds for most steps of a single node. Without unlogged faults, it also holds for
-        noticing a broken link, and for a move that reads neither a channel nor the environment's
-        state (GROUND).
+        That holds for most steps of a single node, including those in which it learns of a TCP
+        connection or of its end. Without unlogged faults, it also holds for noticing a broken link,
+        and for a move that reads neither a channel nor the environment's state (GROUND).
         """
         if self.has_fault_model:
-            return is_single_node_step(step)
+            is_tcp_event = self.is_tcp and step.action in ("notice", "learn")
+            return is_single_node_step(step) or is_tcp_event
         channel = tuple(value for _, value in step.arguments[:2])
         if step.action == "deliver" and channel in self.loss_steps:
             # The head may have been lost, and the line may stand for an equal, later message. The
@@ -163,6 +164,17 @@ class StepSelector(Matcher):
                 loss = self.loss_steps.get((line.data["from"], node)) if line.do == "take" else None
                 if loss is not None and (losses := [*self.matching(cursor, [loss])]):
                     yield [*self.logged_matches(cursor, node, line), *losses]
+
+    def in_dialling_order(self, matches: list[Match]) -> list[Match]:
+        """Keep, of the TCP connections that a node could learn of next, only the oldest.
+
+        Logs do not say which two ends belong together, and a listening socket keeps their order.
+        """
+        first: dict[object, Match] = {}
+        for index, match in enumerate(matches):
+            step = self.model.steps[match.step]
+            first.setdefault(self.key(step) if step.action == "learn" else index, match)
+        return [*first.values()]
 
     def is_independent(self, cursor: Cursor, node: str, line: LogLine) -> bool:
         """Return whether a local step that matches the line gains nothing by waiting.

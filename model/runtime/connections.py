@@ -166,10 +166,14 @@ class ConnectionTable:
         return [plan_of(outcome) for outcome in outcomes if isinstance(outcome, Outcome)]
 
     def learn(self, node: str, other: str) -> list[Plan]:
-        """Tell the node of one connection to `other` that it does not know yet."""
+        """Tell the node of one connection to `other` that it does not know yet.
+
+        As from a listening socket, it gets those that the peer has dialled in their order.
+        """
         plans = []
         openings = self.values["opening", other, node]
-        for item in openings:
+        oldest = {payload(item).is_dialler: item for item in reversed(openings)}
+        for item in oldest.values():
             step = self.begin_step()
             step.values["opening", other, node] = tuple(e for e in openings if e is not item)
             step.learn(node, other, payload(item))

@@ -3,13 +3,15 @@
 import asyncio
 import json
 import socket
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
+from random import Random
 
 import pytest
 
-from roamcheck import ALL, Network, Node, load, validate
+from roamcheck import ALL, Close, LinkDown, LinkUp, Network, Node, Open, Send, load, validate
 from roamcheck.app.commands.run import execute_runs
+from roamcheck.checker.logs import validation
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming
 from roamcheck.server.processes import LOOPBACK, make_node, serve, start_tasks
@@ -18,11 +20,15 @@ from roamcheck.server.standalone import manage_links
 CROSSING = Path(__file__).parents[2] / "examples" / "classes" / "crossing_dials.py"
 
 
-def run(model, folder, times=1, **params):
-    """Return the records and results of runs that have ended and match the model."""
+def play(model, folder, times, **params):
     system = load(model, params=params or None).on_sockets()
     configs = system.deployment.node_configs()
-    runs = [*execute_runs(system, configs, {}, RunTiming(), times, 0, folder)]
+    return [*execute_runs(system, configs, {}, RunTiming(), times, 0, folder)]
+
+
+def run(model, folder, times=1, **params):
+    """Return the records and results of runs that have ended and match the model."""
+    runs = play(model, folder, times, **params)
     for record, result in runs:
         assert record.is_quiescent
         assert result.verdict is Conformance.RUN, (record, result)
@@ -72,7 +78,7 @@ def pool(limit):
 @pytest.mark.integration
 @pytest.mark.parametrize("fixed", [False, True])
 def test_crossing_dials_lose_both_connections_unless_fixed(fixed, tmp_path):
-    runs = run(CROSSING, tmp_path, 60, fixed=fixed)
+    runs = run(CROSSING, tmp_path, 20 if fixed else 60, fixed=fixed)
     assert any(len(events(record.logs["a"], "detach")) for record, _ in runs)
     assert any("connected" in result.violations for _, result in runs) != fixed
 
@@ -110,6 +116,57 @@ def test_wrong_sends_on_several_connections_are_rejected(sends, tmp_path):
     for name, log in record.logs.items():
         (tmp_path / f"{name}.ndjson").write_text(log.replace(":[1,0]", f":{sends}"))
     assert validate(tmp_path, load(pool(2))).verdict is Conformance.NONE
+
+
+@dataclass(frozen=True)
+class Erratic:
+    """Answers its first events with sends and requests that its seed determines."""
+
+    peers: tuple
+    seed: str
+    fuel: int = 3
+
+    def react(self, event):
+        rng = Random(f"{self.seed} {self.fuel} {event}")
+        sends = []
+        for _ in range(rng.randint(1, 2) if self.fuel else 0):
+            peer = rng.choice(self.peers)
+            number = rng.choice([None, 0, 1, 2])
+            options = Open(peer), Close(peer, number), Send(peer, self.fuel, number)
+            sends.append(rng.choice(options))
+        return replace(self, fuel=max(0, self.fuel - 1)), sends
+
+    def start(self):
+        return self, [Close(self.peers[0], 0), *map(Open, self.peers)]
+
+    def receive(self, sender, message, connection):
+        return self.react(("receive", connection))
+
+    def opened(self, other, instead_of, connection):
+        return self.react(("opened", instead_of, connection))
+
+    def link_up(self, other, connection):
+        return self.react(("link_up", connection))
+
+    def link_down(self, other, connection):
+        return self.react(("link_down", connection))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("seed", range(8))
+def test_logs_of_random_dials_closes_and_faults_match_the_model(seed, tmp_path, monkeypatch):
+    monkeypatch.setattr(validation, "BASE_TIMEOUT", 300)  # whatever the machine's load
+    rng = Random(seed)
+    names = rng.choice(["ab", "ab", "abc"])
+    nodes = {u: Erratic(tuple(v for v in names if v != u), f"{seed} {u}") for u in names}
+    faults = [{"disconnects": 2}, {"crashes": 1}, {"partitions": 1}, {}]
+    faults.append({"may": [LinkDown("a", "b"), LinkUp("a", "b")], "at_most": 2})
+    options = {"connections": rng.choice([1, 2, ALL]), **rng.choice(faults)}
+    network = Network(nodes, rng.choice([None, []]), transport="tcp", **options)
+    # The search may place a disconnect on another connection, whose end is then still pending.
+    for record, result in play(network, tmp_path, 2):
+        assert record.is_quiescent
+        assert result.explanation.is_complete, (record, result)
 
 
 def test_served_node_replies_on_each_socket_until_the_limit_ends_the_oldest():

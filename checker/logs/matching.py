@@ -387,12 +387,12 @@ class Matcher:
         node = model.node
         if "sends" in line and not self.has_sends(line["sends"], model):
             sends = {to: messages for to, messages in line["sends"].items() if messages}
-            modelled = {
+            all_sends = {
                 to: [*chain(*model.sends.get(to, ()), model.discarded.get(to, ()))]
                 for to in {**model.sends, **model.discarded}
             }
             return (
-                f"{node} sends {format_sends(sends)}, but the model sends {format_sends(modelled)}"
+                f"{node} sends {format_sends(sends)}, but the model sends {format_sends(all_sends)}"
             )
         if "changes" in line and line["changes"] != model.changes:
             logged, modelled = line["changes"], model.changes

@@ -65,7 +65,7 @@ class Planner(TcpExecution):
                 self.events.append((end.node, "sever", (end.other, end.number, is_graceful)))
         return super().end_connections(ending, has_left, is_graceful)
 
-    def connect(self, node: str, peer: str, *arguments: Any) -> Iterator[Self]:  # type: ignore[override]
+    def connect(self, node: str, peer: str, *arguments: Any) -> Iterator[Self]:
         self.events.append((node, "dial", (peer,)))
         return super().connect(node, peer, *arguments)
 
@@ -85,9 +85,10 @@ def plan_of(step: StepExecution | Outcome) -> Plan:
     plan = Plan(step.values)
     for node, kind, arguments in step.events:
         if kind == "sever":
-            plan.severed.append((node, *arguments))
+            peer, number, is_graceful = arguments
+            plan.severed.append((node, peer, number, is_graceful))
         elif kind == "dial":
-            plan.dials.append((node, *arguments))
+            plan.dials.append((node, arguments[0]))
         else:
             plan.calls.setdefault(node, []).append(*arguments)
     return plan

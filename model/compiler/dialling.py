@@ -81,7 +81,8 @@ def make_requests(sends: Sequence[Open | Close], connections: float) -> list[Req
 
 def entry_of(send: Dial) -> Any:
     """Return a send as a request holds it."""
-    return send.other if send in (Open(send.other), Close(send.other)) else send
+    is_plain = send.connection is None if isinstance(send, Close) else isinstance(send, Open)
+    return send.other if is_plain else send
 
 
 def peer_of(entry: str | Dial) -> str:
@@ -125,6 +126,8 @@ def is_repeat(queue: Queue, request: Request, connections: float) -> bool:
     A dial is a repeat only after `connections` equal ones. `payload` strips the deadlines that a
     request has in timed mode.
     """
+    if not queue:
+        return False
     request = payload(request)
     peers = set(peers_of(request))
     related = [payload(other) for other in queue if not peers.isdisjoint(peers_of(other))]

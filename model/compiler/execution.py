@@ -466,8 +466,12 @@ class StepExecution:
             self.call(name, "open_failed", to)
         for name, to, instead_of in change.follows:
             self.call(name, "opened", to, instead_of)
+        yield from self.inject(change.tells)
+
+    def inject(self, messages: Sequence[tuple[str, Any]]) -> Iterator[StepExecution]:
+        """Deliver (receiver, message) pairs from the environment, and yield each branch."""
         branches = [*self.deliver_synchronous()]
-        for to, message in change.tells:
+        for to, message in messages:
             for branch in branches:
                 branch.notify_arrival(None, to, message)
             branches = [

@@ -280,6 +280,9 @@ class StepFactory:
         """
         u, v = channel
         message, connection, is_blocked, is_urgent, _ = arrival
+        # Connections succeed each other in a lane, and each is an obligation of its own.
+        if self.layout.lanes > 1:
+            fairness_key = connection
         branches: Iterable[StepExecution] = [execution]
         if not execution.values[v].up:
             self.layout.on_disturbed(RECEIVER_DOWN, u, v)

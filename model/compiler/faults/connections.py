@@ -53,10 +53,6 @@ class ConnectionExecution(StepExecution):
         is_linked = self.values[node].linked(other)
         return (End(self.values["ended", other, node][-1].number, None),) if is_linked else ()
 
-    def live_ends(self, node: str, other: str) -> list[End]:
-        """Return the ends of the node's live connections, by lane."""
-        return [end for end in self.ends(node, other) if end.peer_number is not None]
-
     def set_ends(self, node: str, other: str, ends: Iterable[End]) -> None:
         """Store the node's ends, and what follows from them."""
         ends = tuple(ends)
@@ -72,13 +68,15 @@ class ConnectionExecution(StepExecution):
 
     def connections(self, node: str, other: str) -> list[Connection]:
         """Return the live connections between two nodes, including those that only one knows."""
+        if self.layout.lanes == 1:
+            number = self.values["live", node, other]
+            peer_number = self.values["live", other, node]
+            return [] if number is None else [Connection(node, other, number, peer_number)]
         known = [
             Connection(node, other, end.number, end.peer_number)
             for end in self.ends(node, other)
             if end.peer_number is not None
         ]
-        if self.layout.lanes == 1:
-            return known
         unknown = [
             Connection(node, other, end.peer_number, end.number)
             for end in self.ends(other, node)
@@ -112,9 +110,9 @@ class ConnectionExecution(StepExecution):
         if self.layout.lanes == 1:  # a step that sends does not read the peer's slots
             live = self.values["live", node, other]
             return 0 if live is not None and number in (None, live) else None
-        if number is None:
-            number = self.ends(node, other)[-1].number
-        numbers = [end.number for end in self.live_ends(node, other)]
+        ends = self.ends(node, other)
+        number = ends[-1].number if number is None else number
+        numbers = [end.number for end in ends if end.peer_number is not None]
         return numbers.index(number) if number in numbers else None
 
     def take_message(self, channel: Channel, connection: Ended) -> None:
@@ -197,14 +195,14 @@ class ConnectionExecution(StepExecution):
     def release(self, node: str, other: str, number: int) -> None:
         """Free the node's number for a connection that has ended."""
         ended = self.values["ended", other, node]
-        self.values["ended", other, node] = tuple(each for each in ended if each.number != number)
+        self.values["ended", other, node] = tuple([e for e in ended if e.number != number])
         if self.layout.lanes > 1:
             self.set_ends(node, other, [e for e in self.ends(node, other) if e.number != number])
             # A pending `Close` must not hit the next connection that gets this number.
             if (requests := ("wish", node, "")) in self.values:
                 self.values[requests] = without_close(self.values[requests], other, number)
         # The newest connection is the last ended one, or else the one that the node is closing.
-        elif not self.is_live(node, other) and all(e.number != number for e in ended[:-1]):
+        elif not self.is_live(node, other) and number not in [e.number for e in ended[:-1]]:
             self.set_ends(node, other, ())
 
     def notice(self, node: str, other: str, connection: Ended) -> None:

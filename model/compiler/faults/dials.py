@@ -32,6 +32,7 @@ from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import ALL, Change
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.sends import Close, Open, Send
 
 from .connections import ConnectionExecution
@@ -52,6 +53,8 @@ class TcpExecution(ConnectionExecution):
         """Queue a handler's requests. Among several connections, `Close` means today's newest."""
         numbered: list[Open | Close] = []
         for dial in dials:
+            if dial == Open(node) and self.layout.connections > 1:  # it would get no answer
+                raise ModelError(f"{node} dials itself; it can send to itself without a connection")
             ends = self.values.get(("ends", node, dial.other), ())
             is_open_ended = dial == Close(dial.other) and Open(dial.other) not in numbered
             numbered.append(
@@ -163,12 +166,13 @@ class TcpExecution(ConnectionExecution):
         """Return whether a dial that the node makes now meets another connection to that peer."""
         if self.connections(node, peer) or self.openings(node, peer) or self.openings(peer, node):
             return True
-        is_linked = self.values[peer].linked(node) and self.layout.connections == 1
-        if Crossing(node) in pending_sends(with_crossings(self.requests(peer), node, is_linked)):
-            return True
-        own = pending_sends(self.requests(node))
-        dials = sum(send in (Open(peer), Crossing(peer)) for send in own)
-        return self.layout.connections > 1 and dials > 1
+        limit = self.layout.connections
+        if queue := self.requests(peer):
+            is_linked = limit == 1 and self.values[peer].linked(node)
+            if Crossing(node) in pending_sends(with_crossings(queue, node, is_linked)):
+                return True
+        own = pending_sends(self.requests(node)) if limit > 1 else ()
+        return sum(send in (Open(peer), Crossing(peer)) for send in own) > 1
 
     def connect(
         self, node: str, peer: str, instead_of: str | None, request: Any = None
@@ -244,9 +248,9 @@ class TcpExecution(ConnectionExecution):
                 queue = without_close(queue, other)
             self.values["wish", node, ""] = queue
         # Where the count cannot matter, it would only tell states apart.
-        limit = self.layout.connections
-        if opening.is_dialler and end.peer_number is not None and limit < ALL:
-            end = replace(end, is_counted=is_racing or limit > 1)
+        is_counted = is_racing if self.layout.connections == 1 else self.layout.connections < ALL
+        if opening.is_dialler and end.peer_number is not None and is_counted:
+            end = replace(end, is_counted=True)
         # A plain reconnect supersedes the ended connections. Their age must not tell states apart.
         ended = sorted(self.values["ended", other, node], key=lambda each: each.number)
         self.values["ended", other, node] = tuple(ended)
@@ -307,9 +311,10 @@ class TcpExecution(ConnectionExecution):
         instead_of = closing[0][0] if closing else None
         for dialler, peer in change.opens:
             branches = [b for each in branches for b in each.connect(dialler, peer, instead_of)]
-        rest = replace(change, opens=()) if change.opens else change
         for branch in branches:
-            yield from branch.open_and_inject(rest, ())
+            for dialler, peer in change.failed_opens:
+                branch.call(dialler, "open_failed", peer)
+            yield from branch.inject(change.tells)
 
 
 def pending_sends(queue: Queue) -> list[Dial]:

@@ -5,7 +5,9 @@ from random import Random
 
 import pytest
 
-from roamcheck import ALL, Close, Crash, Network, Node, Open, Send, check, search
+from roamcheck import ALL, Close, Crash, ModelError, Network, Node, Open, Send, check, search
+from roamcheck.checker.engines import auto
+from roamcheck.checker.engines.memoized.partial_order import trial
 from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.loading.networks import NetworkSystem
 from roamcheck.model.compiler.faults.connections import LANES
@@ -67,6 +69,19 @@ def test_crossing_dials_lose_both_connections_unless_the_peers_agree(is_fixed, s
 @pytest.mark.parametrize(("is_fixed", "status"), [(False, "violated"), (True, "holds")])
 def test_dials_cross_in_timed_mode(is_fixed, status):
     assert check(crossing(is_fixed, latency=(1, 2)))["connected"].status == status
+
+
+@pytest.mark.integration
+def test_reduction_keeps_the_crossing(monkeypatch):
+    monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
+    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
+    monkeypatch.setattr(trial, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
+    broken, fixed = (
+        check(replace(crossing(is_fixed), eventually_always=(), when_quiescent=[connected]))
+        for is_fixed in (False, True)
+    )
+    assert (broken["connected"].status, fixed["connected"].status) == ("violated", "holds")
+    assert fixed.stats.reductions
 
 
 @pytest.mark.integration
@@ -147,6 +162,11 @@ def test_open_while_linked_does_nothing_by_default():
     assert dropped_dials(network) == [("a", "b")]
 
 
+def test_dial_to_oneself_is_refused_where_each_dial_is_answered():
+    with pytest.raises(ModelError, match="a dials itself"):
+        check(scripted({0: (Open("a"),)}, connections=2, terminates=True))
+
+
 def test_dials_are_answered_in_their_order():
     plan = {0: (Open("b"), Open("c"), Open("b"))}
     network = scripted(plan, others="bc", connections=ALL, moves=[Crash("c")])
@@ -201,6 +221,39 @@ def test_lanes_add_no_states_to_a_model_without_parallel_connections():
     lanes, states = system.builder().with_layout(measure)
     assert lanes == 1
     assert system.with_branch_limits({LANES: 3}).builder().with_layout(measure) == (3, states)
+
+
+@dataclass(frozen=True)
+class Rotator:
+    """Greets on each connection that it accepts or has, and replaces the older by a new one."""
+
+    dials: bool
+    has_read: bool = False
+
+    def start(self):
+        return self, [Open("b")] if self.dials else [("a", "hello")]
+
+    def link_up(self, other, *, connection):
+        return self, [Send(other, "hello", connection)]
+
+    def opened(self, other, instead_of, *, connection):
+        return self, [Close(other, 1 - connection), Open(other)]
+
+    def receive(self, sender, message):
+        return replace(self, has_read=True)
+
+
+@pytest.mark.integration
+def test_connections_that_are_always_closed_unread_are_fair():
+    def greeted(net):
+        return bool(net.in_flight)
+
+    def read(net):
+        return net.nodes["a"].has_read or not net.in_flight
+
+    nodes = {"a": Rotator(dials=True), "b": Rotator(dials=False)}
+    network = Network(nodes, transport="tcp", connections=2, capacity=1, leads_to=[(greeted, read)])
+    assert check(network)["greeted leads to read"].status == "violated"
 
 
 class Member(Node):
@@ -348,9 +401,8 @@ def explicit_final_logs(applications):
     return finals
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.integration) for seed in range(1, 12))]
-)
+@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.integration
 def test_final_states_equal_those_of_explicit_connections(seed):
     random = Random(seed)
     dials = random.choice([(1, 1), (1, 1), (2, 0)])

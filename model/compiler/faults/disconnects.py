@@ -70,9 +70,10 @@ def cut_outcomes(
 ) -> Iterator[Outcome | Disabled]:
     """Yield the outcomes of a failure of the link between two nodes."""
     outcomes = [after.outcome() for after in layout.begin_step(slots).failures(a, b)]
-    yield from outcomes or [Disabled(f"the link between {a} and {b} is up")]
     if not outcomes:
+        yield Disabled(f"the link between {a} and {b} is up")
         return
+    yield from outcomes
     # If both ends notice in this step, a monitor or a synchronous receiver can tell which is first.
     if layout.net.world == "ideal" and (layout.observers or layout.policy.synchronous):
         known = {*map(effect_key, outcomes)}

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from itertools import product
-from operator import is_
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -41,6 +41,20 @@ class Function(NamedTuple):
         return cls(partial(call_property, func, kind), parameters, identity)
 
 
+class BoundCall:
+    """A function with a node for each parameter, and its latest result."""
+
+    def __init__(
+        self, function: Function, bindings: dict[str, str], pick: Callable[[list[int]], Any] | None
+    ) -> None:
+        self.function = function
+        self.bindings = bindings
+        self.pick = pick  # selects its nodes by slot; None if it takes `net`
+        self.addresses: Any = None  # of the nodes that gave `result`
+        self.nodes: list[Any] = []  # keeps those addresses in use
+        self.result = False
+
+
 class DirectProperty:
     """One function, or the trigger and response of a leads-to property.
 
@@ -65,37 +79,48 @@ class DirectProperty:
             [position for position, name in enumerate(self.ranging) if name in function.parameters]
             for function in self.functions
         ]
-        self.known: dict[tuple[type, ...], list[dict[str, str]]] = {}  # by the nodes' classes
-        # By function and node names: the nodes of the latest call, and its result.
-        self.latest: dict[Hashable, tuple[list[Any], bool]] = {}
+        self.known: dict[tuple[type, ...], list[list[BoundCall]]] = {}  # by the nodes' classes
+        self.calls: dict[Hashable, BoundCall] = {}  # by function and node names
 
     def is_flagged(self, state: Sequence[Any]) -> bool:
         """Return whether some choice of nodes fails, meets the goal, or awaits the response."""
-        for chosen in self.assignments(state):
-            values = [self.call(function, chosen, state) for function in self.functions]
-            if self.kind is PropertyKind.LEADS_TO:
-                is_flagged = values == [True, False]
+        nodes = [value.node for value in state[: len(self.layout.nodes)]]  # in the first slots
+        addresses = [*map(id, nodes)]
+        is_leads_to = self.kind is PropertyKind.LEADS_TO
+        is_goal = self.kind is PropertyKind.REACHABILITY
+        for calls in self.assignments(nodes):
+            for call in calls:
+                # Most steps leave most nodes in the very same state, which needs no evaluation.
+                picked = None if call.pick is None else call.pick(addresses)
+                if picked is None or picked != call.addresses:
+                    call.result = self.evaluate(call.function, call.bindings, state)
+                    call.addresses = picked
+                    call.nodes = nodes
+            if is_leads_to:
+                is_flagged = calls[0].result and not calls[1].result
             else:
-                is_flagged = values[0] == (self.kind is PropertyKind.REACHABILITY)
+                is_flagged = calls[0].result == is_goal
             if is_flagged:
                 return True
         return False
 
-    def assignments(self, state: Sequence[Any]) -> list[dict[str, str]]:
-        """Return each way to give the ranging parameters nodes of their classes.
+    def assignments(self, nodes: Sequence[Any]) -> list[list[BoundCall]]:
+        """Return the calls for each way to give the ranging parameters nodes of their classes.
 
         A node that has changed its class also counts as what it was at first.
         """
-        if not self.ranging:
-            return [{}]
-        names = self.layout.nodes  # they occupy the first slots
-        classes = tuple([node_class(value.node) for value in state[: len(names)]])
+        names = self.layout.nodes
+        classes = tuple(map(node_class, nodes)) if self.ranging else ()
         if classes not in self.known:
             initial = {(*map(node_class, map(n.get, names)),) for n in self.layout.initial_nodes}
             at_first = set.intersection(*map(self.fitting, initial))
-            self.known[classes] = [
+            fitting = self.fitting(classes) if self.ranging else set()
+            choices = [
                 dict(zip(self.ranging, chosen, strict=True))
-                for chosen in sorted(self.fitting(classes) | at_first)
+                for chosen in sorted(fitting | at_first)
+            ]
+            self.known[classes] = [
+                [self.bind(function, chosen) for function in self.functions] for chosen in choices
             ]
         return self.known[classes]
 
@@ -112,18 +137,14 @@ class DirectProperty:
             if all(len({chosen[n] for n in group}) == len(group) for group in self.groups)
         }
 
-    def call(self, function: Function, chosen: dict[str, str], state: Sequence[Any]) -> bool:
-        layout = self.layout
+    def bind(self, function: Function, chosen: dict[str, str]) -> BoundCall:
+        """Return a function's call for a choice of nodes. Choices that agree on it share it."""
         bindings = {name: chosen.get(name, name) for name in function.parameters}
-        if "net" in bindings:
-            return self.evaluate(function, bindings, state)
-        # Most steps leave most nodes in the very same state, which needs no second evaluation.
-        nodes = [state[layout.slot[node]].node for node in bindings.values()]
+        pick = None
+        if bindings and "net" not in bindings:
+            pick = itemgetter(*[self.layout.slot[node] for node in bindings.values()])
         key = id(function), *bindings.values()
-        latest = self.latest.get(key)
-        if latest is None or not all(map(is_, nodes, latest[0])):
-            latest = self.latest[key] = nodes, self.evaluate(function, bindings, state)
-        return latest[1]
+        return self.calls.setdefault(key, BoundCall(function, bindings, pick))
 
     def evaluate(self, function: Function, bindings: dict[str, str], state: Sequence[Any]) -> bool:
         layout = self.layout

@@ -3,6 +3,9 @@
 """All native code, as one module: each further module would repeat Cython's support code.
 
 Every check imports this module, so it must not import NumPy or any other part of roamcheck.
+
+Code that can run inside a handler must not `return` from a `try` that has an `except`. Cython then
+stores the exception that any caller is handling in the running generator, which is node state.
 """
 
 # setup.py passes the digest of sources.py to the C compiler, so that a stale build is recognized.

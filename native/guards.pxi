@@ -73,10 +73,11 @@ cdef int filter_event(
     # The hook may replace itself, which drops the interpreter's reference to the filter.
     cdef HookFilter hook = <HookFilter>installed
     try:
-        return hook.on_event(frame, event, None if argument == NULL else <object>argument)
+        hook.on_event(frame, event, None if argument == NULL else <object>argument)
     except BaseException:
         set_c_profiler(NULL, NULL)  # as the interpreter does when a Python hook raises
         raise
+    return 0  # outside the `try`; see extension.pyx
 
 
 def install_hook(hook):

@@ -187,9 +187,10 @@ cdef class QuickEncoder:
                 break
         else:
             try:
-                return repr(items)
+                text = repr(items)
             except ValueError:  # an integer with too many digits
                 return None
+            return text  # outside the `try`; see extension.pyx
         parts = self.texts_of(items, depth)
         return None if parts is None else f"({','.join(parts)})"
 

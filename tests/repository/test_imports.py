@@ -34,6 +34,7 @@ PURE_USES = {  # imports from IO_MODULES that neither read nor write anything
     "model/classes/calls.py": ("os.path", "os.path.basename"),
     "model/classes/savepoint.py": ("random", "random.Random"),
 }
+MAY_READ_FILES = {"nodes/analysis/origins.py"}  # asks an installer's RECORD whose code a file is
 IMPORTED_IN = {  # the only places that may import each library
     "z3": (
         "checker/proofs/",
@@ -138,7 +139,8 @@ def purity_violations(file: str, tree: ast.AST) -> Iterator[str]:
     for module in imports(tree, package_of(file)):
         if within(module, *forbidden) and module not in PURE_USES.get(file, ()):
             yield f"{file} imports {module}"
-    yield from (f"{file}:{line} opens a file or prints" for line in calls(tree, "open", "print"))
+    banned = ("print",) if file in MAY_READ_FILES else ("open", "print")
+    yield from (f"{file}:{line} opens a file or prints" for line in calls(tree, *banned))
     yield from (f"{file}:{line} uses a standard stream" for line in standard_streams(tree))
 
 

@@ -39,6 +39,7 @@ nav:
       - Network semantics: docs/reference/networks.md
       - Faults and time: docs/reference/faults.md
       - Class nodes: docs/reference/class-nodes.md
+      - Programs: docs/reference/programs.md
       - State identity: docs/reference/state.md
       - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md

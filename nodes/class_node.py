@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextvars import ContextVar
+from functools import partial
 from inspect import getattr_static
 from types import AsyncGeneratorType, CoroutineType, GeneratorType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
 from .outcomes import LATER, HandlerCall, take_bounded
+from .per_thread import PerThread
 from .recording import traced
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .values.identity import attributes, canonical
@@ -63,6 +64,15 @@ class Node:
 
     def __reduce__(self) -> tuple[Any, ...]:
         return allocate, (type(self),), self.__getstate__()  # `copy` must not call __new__
+
+    def _construct(
+        self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
+    ) -> T:
+        """Run `__init__`. On a restart, `crashed` has the attributes from before the crash.
+
+        A `Program` overrides this, since it needs an event loop whatever `__init__` does.
+        """
+        return run_init()
 
     def send(self, to: str, message: Any, *, connection: int | None = None) -> None:
         """Send a copy of `message`, as it is now, on this TCP connection or else on the newest."""
@@ -211,7 +221,7 @@ class Effects(ABC):
         raise ModelError(reason)
 
 
-CURRENT: ContextVar[Effects | None] = ContextVar("effects", default=None)
+CURRENT = PerThread[Effects]()
 
 
 def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
@@ -315,7 +325,8 @@ def initialize(
     effects.timers.clear()
     if kind.__init__ is object.__init__ and (args or kwargs):
         effects.refuse(f"{kind.__name__}() takes no arguments")
-    result = with_effects(effects, "__init__", lambda: kind.__init__(node, *args, **kwargs))
+    run_init = partial(with_effects, effects, "__init__", partial(kind.__init__, node, *args, **kwargs))
+    result = node._construct(effects, run_init, crashed=before or None)
     require_plain_method(effects, result)
     require_declared_handlers(effects, node)
     initial = attributes(node)

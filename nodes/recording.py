@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable
-from contextvars import ContextVar
 from functools import cache
 from math import inf
 from opcode import opmap
@@ -22,6 +21,8 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
 from roamcheck import native
+
+from .per_thread import PerThread
 
 if native.is_built():
     from roamcheck.native import extension
@@ -136,7 +137,7 @@ class Recorder:
                 MONITORING.set_local_events(monitoring_tool(), code, 0)
 
 
-ACTIVE: ContextVar[Recorder | None] = ContextVar("recorder", default=None)
+ACTIVE = PerThread[Recorder]()
 MONITORED: WeakSet[Recorder] = WeakSet()  # several, if checks run in threads or within one another
 
 

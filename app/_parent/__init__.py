@@ -66,6 +66,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.interface import ResetTimer as ResetTimer
     from roamcheck.nodes.interface import Send as Send
     from roamcheck.nodes.interface import Sends as Sends
+    from roamcheck.nodes.programs.program import Program as Program
     from roamcheck.simulator.timing import Timing as Timing
 
 __version__ = "0.3.0"  # a test keeps this equal to pyproject.toml
@@ -73,6 +74,7 @@ _IMPORT_TIME = time()  # a user's module that is edited after this must be impor
 
 _EXPORTS = {
     "roamcheck.nodes.class_node": ("Node",),
+    "roamcheck.nodes.programs.program": ("Program",),
     "roamcheck.nodes.interface": (
         "LATER",
         "Answer",

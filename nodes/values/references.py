@@ -31,8 +31,9 @@ from roamcheck.nodes.analysis.origins import (
     module_name,
     module_origin,
 )
+from roamcheck.nodes.class_node import Node
 
-from .class_layout import ClassLayout, class_layout, is_native
+from .class_layout import ClassLayout, Reader, class_layout, is_native, reader_layout
 from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, UnsupportedState, digest
 from .identity import SCALARS, canonical, is_standard
 
@@ -64,6 +65,7 @@ class References:
         self.terms: dict[int, Term] = {}  # of code, by address
         self.constants: dict[int, Term] = {}  # of data, by address
         self.classes: dict[type, tuple[ClassLayout, str]] = {}  # the results of `describe`
+        self.readers: dict[type, Reader] = {}  # those of the node classes among the roots
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
@@ -104,7 +106,7 @@ class References:
     def describe(self, kind: type) -> tuple[ClassLayout, str]:
         """Return the layout and name of a class."""
         if kind not in self.classes:
-            layout = class_layout(kind)
+            layout = reader_layout(kind, self.readers) or class_layout(kind)
             self.classes[kind] = layout, self.term(layout.kind)[1]
             self._add_importable(singletons(layout))
         return self.classes[kind]
@@ -181,6 +183,8 @@ class References:
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
         for item in items:
+            if isinstance(item, type) and issubclass(item, Node):
+                self.readers.update(getattr(item, "_readers", {}))
             is_own = is_user_code(item)
             # A class that was created dynamically claims to belong to one of these modules.
             if is_own and module_name(item) not in ("types", "abc", "None"):

@@ -40,6 +40,7 @@ from .forms import (
     UnsupportedState,
     form_bytes,
 )
+from .interpreter import hidden_dict
 from .references import References
 
 TRUE = (BOOL, 1)  # tagged, because True == 1
@@ -265,7 +266,10 @@ class Freezer:
         """Return the instance attributes and slots, bypassing the class's attribute hooks."""
         stored: dict[str, Any] = {}
         if layout.has_dict:
-            stored = object.__getattribute__(value, "__dict__")
+            try:
+                stored = object.__getattribute__(value, "__dict__")
+            except AttributeError:
+                stored = hidden_dict(value)
             # A `__dict__` that is shared, or has unusual keys, is frozen as a dict in its own
             # right.
             if id(stored) in self.options.shared_dicts or not are_names(tuple(stored)):

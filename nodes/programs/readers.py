@@ -1,0 +1,146 @@
+"""Reads the state of the C objects that asyncio programs hold: tasks, futures and their helpers.
+
+`Program._readers` is `READERS`, so they apply to networks with a program and to no others. None of
+these objects can be rebuilt, so a program is restored by running its inputs again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import re
+import sys
+import weakref
+from collections.abc import AsyncGenerator, Iterable, Iterator
+from contextvars import Context, ContextVar, Token
+from types import GenericAlias
+from typing import Any
+
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.values.class_layout import Reader
+from roamcheck.nodes.values.interpreter import WORD, read_bytes
+from roamcheck.nodes.values.sets import ORDERS
+
+from .clock import Clock, Instant
+
+# A default name has a counter of the whole process in it, and another may have an address.
+ARBITRARY_NAME = re.compile(r"^Task-\d+$|0x[0-9a-f]{8,}|\d{12,}")
+INT_SIZE = 4
+
+
+def read_future(future: Any) -> tuple[object, ...]:
+    flags = future._state, future._log_traceback, future._asyncio_future_blocking
+    # A cancelled task keeps the error that ended it, for whoever awaits it. No attribute shows it.
+    errors = []
+    if future._state == "CANCELLED":
+        errors = [p for p in gc.get_referents(future) if isinstance(p, asyncio.CancelledError)]
+    callbacks = tuple(future._callbacks or ())
+    return *flags, future._result, future._exception, future._cancel_message, callbacks, *errors
+
+
+def task_context(task: Any) -> Context | None:
+    if sys.version_info >= (3, 12):
+        return asyncio.Task.get_context(task)
+    # The collector lists the task's own context before those of its callbacks.
+    return next((part for part in gc.get_referents(task) if type(part) is Context), None)
+
+
+def read_task(task: Any) -> tuple[object, ...]:
+    name = ARBITRARY_NAME.sub("", asyncio.Task.get_name(task))
+    cancellation = task._must_cancel, asyncio.Task.cancelling(task)
+    return name, task._coro, task._fut_waiter, task_context(task), *cancellation, *read_future(task)
+
+
+def read_context(context: Context) -> Iterable[object]:
+    """Return the variables and their values, except the checker's own."""
+    items = [item for item in context.items() if item[0] is not CURRENT and item[0] is not ORDERS]
+    return sorted(items, key=lambda item: item[0].name)
+
+
+def read_token(token: Token[Any]) -> Iterable[object]:
+    """Return whether it has been used, then its context, its variable and any earlier value."""
+    return repr(token).startswith("<Token used"), *referents(token)
+
+
+def read_reference(reference: weakref.ref[Any]) -> Iterable[object]:
+    return weakref.ref.__call__(reference), vars(weakref.ref)["__callback__"].__get__(reference)
+
+
+def read_proxy(proxy: Any) -> Iterable[object]:
+    """Return the callback, if any, and the target, which only a bound method reveals."""
+    try:
+        return *referents(proxy), proxy.__sizeof__.__self__
+    except ReferenceError:
+        return ()
+
+
+def read_alias(alias: GenericAlias) -> Iterable[object]:
+    """Read the `Queue[int]` that an instance keeps in `__orig_class__`."""
+    return alias.__origin__, alias.__args__
+
+
+def referents(value: object) -> list[object]:
+    """Return what an object holds. Only some versions of Python count its class among that."""
+    return [part for part in gc.get_referents(value) if part is not type(value)]
+
+
+def read_generator_call(call: object) -> Iterable[object]:
+    """Read the awaitable of `asend` or `athrow`. Its last field is: new, begun or over."""
+    progress = read_bytes(call, type(call).__basicsize__)[-WORD:][:INT_SIZE]
+    return progress, *referents(call)
+
+
+class IdleLoop:
+    """As much of a loop as a task needs in order to be created."""
+
+    def get_debug(self) -> bool:
+        return False
+
+    def call_soon(self, callback: object, context: object) -> None:
+        self.step_type = type(callback)
+
+
+def helper_readers() -> Iterator[tuple[type, Reader]]:
+    """Yield readers for the C types that asyncio and the `async` statements do not export."""
+
+    async def generate() -> AsyncGenerator[None, None]:
+        yield
+
+    async def wait() -> None:
+        pass
+
+    loop: Any = IdleLoop()
+    coroutine = wait()
+    task: Any = asyncio.Task(coroutine, loop=loop, name="sample")
+    task._log_destroy_pending = False
+    # The first use of a generator calls the hooks of a loop that may be running.
+    hooks = sys.get_asyncgen_hooks()
+    sys.set_asyncgen_hooks(None, None)
+    try:
+        generator = generate()
+        calls: list[Any] = [generator.asend(None), generator.aclose()]
+        default = anext(generator, None)
+    finally:
+        sys.set_asyncgen_hooks(*hooks)
+    for kind in (loop.step_type, type(iter(task)), type(coroutine.__await__()), type(default)):
+        yield kind, Reader(referents)
+    for call in calls:
+        yield type(call), Reader(read_generator_call)
+    # Closing them avoids the warning that they were never awaited.
+    for unused in (coroutine, *calls, default):
+        unused.close()
+
+
+READERS: dict[type, Reader] = {
+    asyncio.Future: Reader(read_future),
+    asyncio.Task: Reader(read_task),
+    Context: Reader(read_context),
+    ContextVar: Reader(referents),  # its name and its default
+    Token: Reader(read_token),
+    weakref.ref: Reader(read_reference),
+    **dict.fromkeys(weakref.ProxyTypes, Reader(read_proxy)),
+    GenericAlias: Reader(read_alias, is_value=True),
+    Clock: Reader(Clock.compared, is_whole=True),
+    Instant: Reader(Instant.compared, is_whole=True, is_value=True),
+    **dict(helper_readers()),
+}

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import ast
 import linecache
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -24,7 +25,7 @@ from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.handlers import ACTION_PARAMETERS, HANDLERS
 from roamcheck.nodes.values.identity import attributes
 
-from .bytecode import nested_code
+from .bytecode import global_names, nested_code
 from .origins import Origin, module_origin, origin_of
 from .syntax_trees import parse_functions
 
@@ -178,6 +179,8 @@ class CallSearch:
         }
         self.functions: dict[int, HandlerFunction] = {}  # by the address of their code
         self.names: set[str] = set()
+        # By a module's name, those in the functions that mention it. `self.runs` is no `util.runs`.
+        self.module_names: defaultdict[str, set[str]] = defaultdict(set)
         self.prefixes: set[str] = set()  # as in `getattr(self, "on_" + kind)`
         self.owners: list[type | ModuleType] = []
         self.seen: dict[int, object] = {}  # by address
@@ -198,10 +201,11 @@ class CallSearch:
         """Yield the members that found code may use. An overridden method is not one of them."""
         scopes = filter(self.is_users_class, owner.__mro__) if isinstance(owner, type) else [owner]
         members = {name: v for scope in reversed([*scopes]) for name, v in vars(scope).items()}
+        names = self.names if isinstance(owner, type) else self.module_names[owner.__name__]
         prefixes = tuple(self.prefixes)
         for name, member in members.items():
             # Special methods are also called by the checker, which copies and compares values.
-            if (name in self.names or name.startswith(prefixes)) and not name.endswith("__"):
+            if (name in names or name.startswith(prefixes)) and not name.endswith("__"):
                 yield member
 
     def visit(self, value: Any) -> None:
@@ -242,7 +246,8 @@ class CallSearch:
         """Follow what a constructor may store. The functions that it calls are not a handler's."""
         names = code_names(function.__code__)
         namespace = function.__globals__
-        self.queue += [namespace[n] for n in names if isinstance(namespace.get(n), type)]
+        variables = mentioned_globals(function)
+        self.queue += [value for value in variables.values() if isinstance(value, type)]
         if (tree := tree_of(function.__code__, namespace)) is not None:
             called = {id(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call)}
             names &= {
@@ -251,8 +256,19 @@ class CallSearch:
                 if isinstance(node, ast.Name | ast.Attribute)
                 if isinstance(node.ctx, ast.Load) and id(node) not in called
             }
+        self.mention(names, [value for name, value in variables.items() if name in names])
+
+    def mention(self, names: set[str], values: Collection[object]) -> None:
+        """Note the names in one function, and queue the values of the globals among them."""
         self.names |= names
-        self.queue += map(namespace.get, names)
+        self.queue += values
+        modules = [value for value in values if type(value) is ModuleType]
+        for module in modules:  # the list grows by their submodules
+            self.module_names[module.__name__] |= names
+            members = map(vars(module).get, names)
+            modules += [
+                each for each in members if type(each) is ModuleType and each not in modules
+            ]
 
     def visit_function(self, function: FunctionType) -> None:
         code = function.__code__
@@ -266,8 +282,8 @@ class CallSearch:
             if id(part) not in self.functions and not part.co_name.startswith("<"):
                 self.functions[id(part)] = HandlerFunction(part, tree_of(part, namespace))
         names = code_names(code)
-        self.names |= names
-        self.queue += [*map(namespace.get, names), function.__defaults__, function.__kwdefaults__]
+        self.mention(names, mentioned_globals(function).values())
+        self.queue += [function.__defaults__, function.__kwdefaults__]
         for cell in function.__closure__ or ():
             with suppress(ValueError):  # an unbound variable
                 self.queue.append(cell.cell_contents)
@@ -296,6 +312,12 @@ def registered(function: FunctionType) -> Iterable[object]:
 def code_names(code: CodeType) -> set[str]:
     """Return the globals and attributes that a function mentions."""
     return {name for part in nested_code(code) for name in part.co_names}
+
+
+def mentioned_globals(function: FunctionType) -> dict[str, object]:
+    """Return the globals that a function reads. An attribute with the name of one is not it."""
+    parts = nested_code(function.__code__)
+    return {name: function.__globals__.get(name) for part in parts for name in global_names(part)}
 
 
 def name_prefixes(code: CodeType) -> Iterator[str]:

@@ -315,6 +315,31 @@ def test_partial_order_reduction_does_not_change_the_report():
     assert missed(result) == ["return replace(self, hops=0)"]
 
 
+def rounds(a):
+    return a.rounds <= 1
+
+
+def counting():
+    return Network({"a": Counter()}, moves=[Tell("a", "go")], always=[rounds])
+
+
+class Counter(Node):
+    def __init__(self):
+        self.rounds = 0
+        self.counting = True
+
+    def receive(self, sender, message):
+        if self.counting:
+            self.rounds += 1
+
+
+@sees_lines
+def test_an_attribute_is_not_taken_for_the_function_of_the_same_name():
+    result = check(counting())
+    assert result.ok
+    assert missed(result) == []
+
+
 def test_incomplete_search_reports_nothing():
     assert check(Network({"a": Ticker()}, losses=1), max_states=2).unreached == ()
 

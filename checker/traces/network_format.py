@@ -1,7 +1,8 @@
 """The file format `roamcheck-network-trace`: a header line, then one line per step.
 
-The file names its network but holds no code, so replaying it needs the model. Version 2 is for
-widened models: it adds their horizon to the header, and to a step the ticks that precede it.
+The file names its network but holds no code, so replaying it needs the model. Version 2 adds what
+an earlier release would misread: the `lanes` of parallel connections, and for a widened model its
+horizon and the ticks that precede each step. Version 1 is still written for all other traces.
 
 The exact digests of a state hold details of the interpreter. So a file also names the version of
 Python that wrote it, and has *portable* digests, which any other version compares instead.
@@ -39,6 +40,7 @@ from .trace import Trace, TraceStep
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
 MAX_TICKS = 1_000_000  # before one step; more than any search takes
+VERSION_2_KEYS = frozenset({"lanes", "horizon_ticks"})
 TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
@@ -161,10 +163,11 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     nodes, if that is more than one.
     """
     violation = trace.violation or Violation("")
+    if (lanes := lane_count(trace.model)) != 1:
+        inputs = {**inputs, "lanes": lanes}
     header = {
-        "format": NETWORK_TRACE if trace.is_widened else NETWORK_TRACE_1,
+        "format": NETWORK_TRACE_1 if VERSION_2_KEYS.isdisjoint(inputs) else NETWORK_TRACE,
         **inputs,
-        **({} if (lanes := lane_count(trace.model)) == 1 else {"lanes": lanes}),
         "property": trace.property or "",
         "breach": {"conjunct": violation.conjunct, "values": dict(violation.values)},
         "loop": trace.loop_start,
@@ -235,7 +238,11 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))
     require("lanes", data.get("lanes") is None or 1 <= data["lanes"] <= MAX_LANES)
     for key in ("tick_microseconds", "horizon_ticks"):
-        require(key, marker == NETWORK_TRACE_1 if data.get(key) is None else data[key] > 0)
+        require(key, data.get(key) is None or data[key] > 0)
+    if data.get("horizon_ticks") is not None:
+        require("tick_microseconds", data.get("tick_microseconds") is not None)
+    elif marker == NETWORK_TRACE:  # a widened trace that has lost its horizon
+        require("horizon_ticks", data.get("lanes") is not None)
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     violation = Violation(conjunct, tuple(values.items()))

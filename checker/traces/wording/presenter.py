@@ -131,6 +131,9 @@ class NodePresenter(Presenter):
                 args[1] for _, event, args in self.events(step, before) if event == "receive"
             )
         context = step_input(step, before)
+        # The fairness class of a delivery from a queue may name its connection instead.
+        if step.action == "deliver" and step.footprint.takes is not None:
+            return payload(context.head)
         # A fairness class is (action, arguments, message or timer).
         fairness_key: Any = step.fairness_class and step.fairness_class(context)
         # If the key names no input, use the head of the queue from which the step takes.

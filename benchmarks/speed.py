@@ -61,9 +61,12 @@ def run_baseline(
     with TemporaryDirectory() as name:
         folder = Path(name)
         if model.endswith(".py"):
-            copy = folder / Path(model).name
-            copy.write_text(with_old_names((ROOT / model).read_text("utf-8")), "utf-8")
-            model = str(copy)
+            # A model may import an example, so the copies keep the repository's layout.
+            for source in (ROOT / model, *ROOT.glob("examples/*.py")):
+                copy = folder / source.relative_to(ROOT)
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                copy.write_text(with_old_names(source.read_text("utf-8")), "utf-8")
+            model = str(folder / model)
         env = BASELINE_ENV | ({"XDG_CACHE_HOME": str(folder / "cache")} if is_first else {})
         arguments = [program, command, model, *map(with_old_names, options)]
         return run_timed(arguments, env=env, exit_code=exit_code)

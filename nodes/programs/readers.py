@@ -16,10 +16,8 @@ from contextvars import Context, ContextVar, Token
 from types import GenericAlias
 from typing import Any
 
-from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.values.class_layout import Reader
 from roamcheck.nodes.values.interpreter import WORD, read_bytes
-from roamcheck.nodes.values.sets import ORDERS
 
 from .clock import Clock, Instant
 
@@ -52,9 +50,7 @@ def read_task(task: Any) -> tuple[object, ...]:
 
 
 def read_context(context: Context) -> Iterable[object]:
-    """Return the variables and their values, except the checker's own."""
-    items = [item for item in context.items() if item[0] is not CURRENT and item[0] is not ORDERS]
-    return sorted(items, key=lambda item: item[0].name)
+    return sorted(context.items(), key=lambda item: item[0].name)
 
 
 def read_token(token: Token[Any]) -> Iterable[object]:

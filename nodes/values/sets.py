@@ -15,13 +15,13 @@ from __future__ import annotations
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterator
-from contextvars import ContextVar
 from copy import deepcopy
 from types import FrameType
 from typing import Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import location, origin_of
 from roamcheck.nodes.analysis.set_usage import Usage, is_only_displayed, usage_in
+from roamcheck.nodes.per_thread import PerThread
 
 from .identity import encoders, identity
 
@@ -108,7 +108,7 @@ class SetOrders(ABC):
                 raise RuntimeError("Set changed size during iteration")
 
 
-ORDERS: ContextVar[SetOrders | None] = ContextVar("set orders", default=None)
+ORDERS = PerThread[SetOrders]()
 
 
 class ScriptedOrders(SetOrders):

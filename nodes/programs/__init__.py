@@ -1,0 +1,1 @@
+"""Unmodified asyncio programs as nodes. Imported only when `roamcheck.Program` is first used."""

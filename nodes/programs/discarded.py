@@ -1,0 +1,128 @@
+"""Free the copies of programs that the checker no longer needs, without anybody noticing.
+
+A search makes thousands of copies of a program and abandons each in mid-execution. Collecting one
+closes its coroutines, which runs their `finally` blocks, and calls the `__del__` of transports and
+sessions. That must not happen inside another copy's step, under the caller's event loop, or on the
+terminal. Nobody reports when a copy is abandoned. So every copy is *held* here, and is let go only
+for the duration of a collection in which nothing can be seen. What survives is held again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import gc
+import logging
+import sys
+import warnings
+import weakref
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
+from contextvars import Context
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
+from io import StringIO
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.class_caches import on_forget
+from roamcheck.nodes.guards.external import SUSPECT_NAMES, external_name
+
+COPIES_PER_COLLECTION = 64
+REMAINS = "_remains_of_program"  # an attribute that a copy has only during a collection
+
+
+class Remains:
+    """What must live as long as a copy, but is no part of its state."""
+
+    def __init__(self) -> None:
+        # The attributes from before each crash. A crash runs no `finally` block.
+        self.earlier_lives: list[object] = []
+        # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
+        self.tasks: list[asyncio.Task[Any]] = []
+
+
+class Copies:
+    """The copies that are held."""
+
+    def __init__(self) -> None:
+        self.held: dict[int, tuple[object, Remains]] = {}  # by the copy's address
+        self.survivors = 0  # of the last collection
+        self.old_survivors = 0  # of the last full one
+
+    def hold(self, program: object) -> Remains:
+        if id(program) not in self.held:
+            self.held[id(program)] = program, Remains()
+        return self.held[id(program)][1]
+
+    def collect_if_due(self) -> None:
+        if len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
+            # A survivor joins the oldest generation, whose collection visits the whole heap.
+            self.collect(is_full=self.survivors > 2 * (self.old_survivors + COPIES_PER_COLLECTION))
+
+    def collect(self, is_full: bool = True) -> None:
+        if not self.held:
+            return
+        with unobserved():
+            references = [self.let_go(address) for address in [*self.held]]
+            Context().run(gc.collect, 2 if is_full else 1)
+            for reference in references:
+                if (program := reference()) is not None:
+                    self.held[id(program)] = program, vars(program).pop(REMAINS)
+        self.survivors = len(self.held)
+        if is_full:
+            self.old_survivors = self.survivors
+
+    def let_go(self, address: int) -> weakref.ref[object]:
+        program, vars(program)[REMAINS] = self.held.pop(address)
+        return weakref.ref(program)
+
+
+class Abandoned(BaseException):
+    """Ends a finalizer that is about to touch the outside world."""
+
+
+def stop_external_call(frame: FrameType, event: str, function: Any) -> None:
+    """A profile hook. The guards have never seen a `finally` block that no execution reaches."""
+    if event == "c_call" and function.__name__ in SUSPECT_NAMES and external_name(function):
+        caller: FrameType | None = frame
+        while caller is not None and origin_of(caller.f_globals) is not Origin.CHECKER:
+            if caller.f_code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
+                raise Abandoned
+            caller = caller.f_back
+
+
+@contextmanager
+def unobserved() -> Iterator[None]:
+    """Hide the running loop, the outside world and all output from finalizers."""
+
+    def resume_watching(_: object) -> None:  # a profile hook that raises is removed
+        sys.setprofile(stop_external_call)
+
+    with ExitStack() as undo:
+        undo.enter_context(redirect_stdout(StringIO()))
+        undo.enter_context(redirect_stderr(StringIO()))
+        undo.enter_context(warnings.catch_warnings(action="ignore"))
+        undo.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()
+        undo.callback(asyncio._set_running_loop, asyncio._get_running_loop())
+        asyncio._set_running_loop(None)
+        if sys.getprofile() is None:  # else a profiler has the better claim
+            undo.callback(sys.setprofile, None)
+            resume_watching(None)
+            hook = resume_watching
+        else:
+            hook = ignore
+        undo.callback(setattr, sys, "unraisablehook", sys.unraisablehook)
+        sys.unraisablehook = hook
+        yield
+
+
+def ignore(_: object) -> None:
+    pass
+
+
+COPIES = Copies()
+on_forget(COPIES.collect)
+# The interpreter's shutdown must not free the copies that are still held.
+ctypes.pythonapi.Py_IncRef(ctypes.py_object(COPIES))

@@ -1,0 +1,187 @@
+"""asyncio's own selector loop, on virtual sockets and a virtual clock, one iteration at a time."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import socket
+import sys
+from collections.abc import Callable, Coroutine, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import Context
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from roamcheck.nodes.class_node import CURRENT, handler_effects
+
+from .clock import NEVER, Clock, Instant
+from .discarded import COPIES
+from .sockets import Kernel, Socket
+
+if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
+    SelectorLoop = Any
+else:
+    SelectorLoop = asyncio.selector_events.BaseSelectorEventLoop
+
+
+class Future(asyncio.Future[Any]):
+    def __hash__(self) -> int:
+        return 0  # a set of these must iterate alike in every copy, whatever their addresses
+
+
+class Task(asyncio.Task[Any]):
+    def __init__(self, coroutine: Any, **options: Any) -> None:
+        # asyncio's weak set of all tasks takes the hash now. It has the tasks of every copy.
+        self.is_new = True
+        super().__init__(coroutine, **options)
+        del self.is_new
+
+    def __hash__(self) -> int:
+        return object.__hash__(self) if hasattr(self, "is_new") else 0
+
+
+class Forgetful(dict[Any, Any]):
+    def __setitem__(self, key: object, value: object) -> None:
+        pass
+
+
+class Loop(SelectorLoop):  # type: ignore[misc]
+    """The loop of one program.
+
+    `errors` has the exceptions that end the program. `failed` has the tasks that have raised, until
+    the program retrieves their exception.
+    """
+
+    def __init__(self, name: str, clock: Clock) -> None:
+        self.kernel = Kernel(name)
+        self.clock = clock
+        self.hosts: Mapping[str, str] = {}
+        self.errors: list[BaseException] = []
+        self.failed: list[asyncio.Task[Any]] = []
+        self.main: asyncio.Task[Any] | None = None  # until it ends
+        self.context = Context()  # of `__init__` and `main`, apart from the checker's caller
+        super().__init__(self.kernel)
+        self._transports = Forgetful()
+        self._asyncgens: set[object] = set()
+        self._scheduled: list[asyncio.TimerHandle] = []
+        self._debug = False
+
+    def do_nothing(self, *arguments: object) -> None:
+        pass
+
+    _make_self_pipe = _write_to_self = _close_self_pipe = __del__ = do_nothing
+    _timer_handle_cancelled = add_signal_handler = remove_signal_handler = do_nothing
+
+    def is_running(self) -> bool:
+        return True
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Make this the running loop, in place of any that the checker's caller runs."""
+        outer_loop = asyncio._get_running_loop()
+        hooks = sys.get_asyncgen_hooks()
+        real_socket = socket.socket
+        was_collecting = gc.isenabled()
+        gc.disable()  # the moment of a collection is no part of the state
+        socket.socket = Socket  # type: ignore[misc, assignment]
+        sys.set_asyncgen_hooks(None, self._asyncgen_finalizer_hook)
+        asyncio._set_running_loop(self)
+        try:
+            yield
+        finally:
+            asyncio._set_running_loop(outer_loop)
+            sys.set_asyncgen_hooks(*hooks)
+            socket.socket = real_socket  # type: ignore[misc]
+            if was_collecting:
+                gc.enable()
+
+    # ---- time ------------------------------------------------------------------------------------
+
+    def time(self) -> float:
+        return self.clock.read()
+
+    def call_at(
+        self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
+    ) -> asyncio.TimerHandle:
+        if not isinstance(when, Instant):
+            self.clock[1] = "all"
+            when = self.clock.at(when)
+        handle = asyncio.TimerHandle(when, callback, args, self, context)
+        self._scheduled.append(handle)
+        self._scheduled.sort(key=asyncio.TimerHandle.when)  # stable: ties fire in creation order
+        return handle
+
+    def deadline(self) -> float:
+        self._scheduled = [handle for handle in self._scheduled if not handle.cancelled()]
+        return float.__float__(self._scheduled[0].when()) if self._scheduled else NEVER
+
+    # ---- iterations ------------------------------------------------------------------------------
+
+    def is_busy(self) -> bool:
+        return bool(self._ready) or self.deadline() <= self.clock[0] or self.kernel.is_ready()
+
+    def iterate(self) -> None:
+        """Like `_run_once`: sockets, then due timers, join the callbacks that are ready."""
+        self._process_events(self.kernel.select())
+        while self.deadline() <= self.clock[0]:
+            self._ready.append(self._scheduled.pop(0))
+        for _ in range(len(self._ready)):
+            if not (handle := self._ready.popleft()).cancelled():
+                handle._run()
+        self.inspect_finished_tasks()
+
+    # ---- tasks and their exceptions --------------------------------------------------------------
+
+    def create_future(self) -> Future:
+        return Future(loop=self)
+
+    def create_task(
+        self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, **options: Any
+    ) -> asyncio.Task[Any]:
+        task = Task(coro, loop=self, name=name or "Task", **options)
+        self.unfinished_tasks().append(task)
+        return task
+
+    def unfinished_tasks(self) -> list[asyncio.Task[Any]]:
+        effects: Any = CURRENT.get()
+        # A finalizer or a property may create a task, which will never run.
+        return [] if effects is None else COPIES.hold(effects.node).tasks
+
+    def inspect_finished_tasks(self) -> None:
+        """Note their exceptions. A done callback would add an iteration that asyncio has not."""
+        tasks = self.unfinished_tasks()
+        for task in [task for task in tasks if task.done()]:
+            tasks.remove(task)
+            # Unlike `exception()`, this does not count as retrieving it.
+            if (error := task._exception) is not None:
+                is_fatal = isinstance(error, AssertionError) or not isinstance(error, Exception)
+                if is_fatal or task is self.main:
+                    self.errors.append(error)
+                else:
+                    self.failed.append(task)
+            if task is self.main:
+                self.main = None
+        self.failed = [task for task in self.failed if task._log_traceback]
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        # The finalizer of a future reports with that key. Only the exceptions of tasks count.
+        is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
+        if "exception" in context and not is_finalizer and asyncio._get_running_loop() is self:
+            self.errors.append(context["exception"])
+
+    # ---- names, and what is refused --------------------------------------------------------------
+
+    async def getaddrinfo(
+        self, host: str, port: Any, *, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
+    ) -> list[tuple[Any, ...]]:
+        address = self.hosts.get(host, host) or self.kernel.name, int(port or 0)
+        return [(family or socket.AF_INET, type or socket.SOCK_STREAM, proto, "", address)]
+
+    async def _ensure_resolved(self, address: Any, *, loop: object, **options: int) -> Any:
+        return await self.getaddrinfo(*address[:2], **options)
+
+    def refuse(self, *arguments: object, **options: object) -> NoReturn:
+        reason = "uses a thread, a subprocess, a pipe or TLS, which a Program cannot"
+        handler_effects("refuse").refuse(reason)
+
+    run_in_executor = subprocess_exec = subprocess_shell = _make_ssl_transport = refuse
+    connect_read_pipe = connect_write_pipe = refuse

@@ -1,0 +1,188 @@
+"""`Program`: a node that runs unmodified asyncio code on virtual sockets and a virtual clock.
+
+Each handler is one *step*: it applies an input to the kernel or the clock, iterates the loop until
+it is idle, and turns what the program wrote and scheduled into sends and timers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from inspect import iscoroutinefunction
+from math import inf
+from typing import Any, ClassVar, TypeVar
+
+from roamcheck.nodes.class_node import Effects, Node, handler_effects
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import HANDLERS, MAY_BRANCH, has_method
+
+from .clock import EPOCH, NEVER, Clock, StaleReading
+from .discarded import COPIES
+from .loop import Loop
+from .readers import READERS
+from .settings import changed_setting, setting_errors, settings_of
+
+T = TypeVar("T")
+MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
+BUSY = "busy"  # the timer that resumes a loop that has stopped before it was idle
+
+
+def now(program: Program) -> float:
+    return program._loop.time()
+
+
+class Program(Node):
+    """Base class of a node that runs `async def main(self)`, and keeps serving after it returns.
+
+        class Server(Program):
+            async def main(self):
+                await asyncio.start_server(self.serve, port=6379)
+
+    The node's name is its host name. Properties read the attributes that it sets on `self`. The
+    settings below can be given in the class or in `__init__`.
+    """
+
+    overlaps: float = 1  # how often per execution an input may reach the loop while it is busy
+    patient: bool = False  # timers wait until no message is in flight, bar `early_timeouts`
+    horizon: float | None = None  # a timer of more seconds never fires
+    tick: float | None = None  # the clock also advances between timers, in steps of this size
+    hosts: Mapping[str, str] = {}  # node names by the host names that the program uses
+    memory: float = 0  # the age in seconds up to which a clock reading can be computed with
+
+    stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {
+        "time.monotonic": now,
+        "time.time": now,
+        "time.perf_counter": now,
+        "os.getpid": lambda program: 1,  # or a trace would not replay in another process
+    }
+    _readers = READERS
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
+        super().__init_subclass__(**options)
+        tables = [vars(base).get("stubs", {}) for base in reversed(cls.__mro__)]
+        if all(isinstance(table, Mapping) for table in tables):
+            cls.stubs = {path: stub for table in tables for path, stub in table.items()}
+
+    async def main(self) -> Any:
+        """The program. It runs when the node starts, and again after each crash."""
+        raise NotImplementedError
+
+    def _construct(
+        self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
+    ) -> T:
+        require_program_class(type(self))
+        effects.unguarded(COPIES.collect_if_due)
+        remains = COPIES.hold(self)
+        if crashed is not None:
+            remains.earlier_lives.append((crashed, remains.tasks))
+            remains.tasks = []
+        self._loop = loop = Loop(self.name, Clock([EPOCH, None, 0, inf, None]))
+        loop.kernel.initial_link = 0 if crashed is None else "down"
+        with loop.running():
+            result = loop.context.run(run_init)
+        for error in setting_errors(self):
+            effects.refuse(error)
+        self._settings = settings = settings_of(self)
+        self._overlaps = settings.overlaps  # what is left of that budget
+        loop.hosts = settings.hosts
+        loop.clock[2:] = self.memory, settings.horizon or inf, settings.tick and EPOCH
+        return result
+
+    # ---- inputs ----------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        def begin() -> None:
+            self._loop.main = self._loop.create_task(self.main())
+
+        self._step(begin, may_pause=False)
+
+    def receive(self, sender: str, message: Any, *, connection: int) -> None:
+        self._step(partial(self._loop.kernel.deliver, sender, connection, message))
+
+    def timeout(self, name: str) -> None:
+        def advance() -> None:
+            clock = self._loop.clock
+            clock[0] = round(clock[0] + self.tick, 6) if self.tick else self._loop.deadline()
+
+        if name == BUSY:
+            self._step(lambda: None, may_pause=False)
+        else:
+            self._step(advance)
+
+    def opened(self, other: str, instead_of: str | None, *, connection: int) -> None:
+        self._step(partial(self._loop.kernel.link_up, other, connection))
+
+    def link_up(self, other: str, *, connection: int) -> None:
+        self._step(partial(self._loop.kernel.link_up, other, connection))
+
+    def open_failed(self, other: str) -> None:
+        self._step(partial(self._loop.kernel.open_failed, other))
+
+    def link_down(self, other: str, *, connection: int) -> None:
+        self._step(partial(self._loop.kernel.link_down, other, connection))
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
+        loop = self._loop
+        effects = handler_effects("step")
+        deadline = loop.deadline()
+        with loop.running():
+            loop.context.run(apply_input)
+            self._iterate(effects, may_pause and effects.event in MAY_BRANCH)
+        for error in loop.errors:
+            if isinstance(error, StaleReading):
+                effects.refuse(str(error))
+            raise error
+        if name := changed_setting(self, self._settings):
+            effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
+        self._send_output()
+        self._set_timers(effects, deadline)
+
+    def _iterate(self, effects: Effects, may_pause: bool) -> None:
+        """Run the loop until it is idle, or choose to stop earlier so that an input can overlap."""
+        loop = self._loop
+        for _ in range(MAX_ITERATIONS):
+            if loop.errors or not loop.is_busy():
+                break
+            if may_pause and self._overlaps and effects.pick(2):
+                self._overlaps -= 1
+                break
+            loop.iterate()
+
+    # These name `Node`, since a program may have a `send` or an `open` of its own.
+    def _send_output(self) -> None:
+        kernel = self._loop.kernel
+        for peer, message in kernel.outbox:
+            if message is None:
+                Node.open(self, peer)
+            else:
+                Node.send(self, peer, message)
+        kernel.outbox.clear()
+        kernel.normalize()
+
+    def _set_timers(self, effects: Effects, earlier_deadline: float) -> None:
+        loop = self._loop
+        name = "patient" if self.patient else "clock"
+        if not loop.is_busy():
+            loop.kernel.woken.clear()
+            Node.cancel_timer(self, BUSY)
+        elif BUSY not in effects.timers:
+            Node.set_timer(self, BUSY, (0, self.tick or 1))
+        is_ticking = self.tick and loop.clock[0] < loop.clock[4]
+        if (deadline := loop.deadline()) > NEVER / 2 and not is_ticking:
+            Node.cancel_timer(self, name)
+        elif name not in effects.timers or (deadline != earlier_deadline and not self.tick):
+            Node.set_timer(self, name, self.tick or 1)
+
+
+def require_program_class(kind: type[Program]) -> None:
+    """Refuse a class without a `main`, or with a method that the network would call."""
+    if kind.main is Program.main or not iscoroutinefunction(kind.main):
+        raise ModelError(f"{kind.__name__} is a Program, so it needs `async def main(self)`")
+    for event in HANDLERS:
+        if has_method(kind, event) and getattr(kind, event) is not getattr(Program, event, None):
+            raise ModelError(
+                f"{kind.__name__}.{event} has the name of a node's handler; rename the method"
+            )

@@ -1,0 +1,60 @@
+"""The attributes of a `Program` that decide which executions are explored."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from math import inf
+from typing import Any, NamedTuple
+
+
+class Settings(NamedTuple):
+    """Their values at the end of `__init__`. `Program` documents them."""
+
+    overlaps: float
+    patient: bool
+    horizon: float | None
+    tick: float | None
+    hosts: Mapping[str, str]
+
+
+def is_count(value: Any) -> bool:
+    return value == inf or (type(value) is int and value >= 0)
+
+
+def is_duration(value: Any) -> bool:
+    return type(value) in (int, float) and value > 0
+
+
+def is_host_table(value: Any) -> bool:
+    return isinstance(value, Mapping) and all(isinstance(s, str) for s in (*value, *value.values()))
+
+
+RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
+    "overlaps": (is_count, "a non-negative integer or ALL"),
+    "patient": (lambda value: isinstance(value, bool), "True or False"),
+    "horizon": (lambda value: value is None or is_duration(value), "positive seconds or None"),
+    "tick": (
+        lambda value: value is None or (is_duration(value) and value < inf),
+        "positive seconds or None",
+    ),
+    "hosts": (is_host_table, 'a dict of node names, such as {"db.example.com": "db"}'),
+}
+
+
+def setting_errors(program: object) -> Iterator[str]:
+    for name, (is_valid, expected) in RULES.items():
+        if not is_valid(value := getattr(program, name)):
+            found = "a method; rename it" if callable(value) else repr(value)
+            yield f"{type(program).__name__}.{name} must be {expected}, got {found}"
+
+
+def settings_of(program: object) -> Settings:
+    """Return a copy of a program's valid settings."""
+    settings = Settings(*(getattr(program, name) for name in Settings._fields))
+    return settings._replace(hosts=dict(settings.hosts))
+
+
+def changed_setting(program: object, settings: Settings) -> str | None:
+    """Return the name of a setting that no longer has its value from `__init__`."""
+    changed = (n for n, value in zip(Settings._fields, settings, strict=True) if getattr(program, n) != value)
+    return next(changed, None)

@@ -327,3 +327,6 @@ class Network:
         """Return the class nodes of all initial states."""
         nodes = (node for nodes in self.initial_nodes() for node in nodes.values())
         return [node for node in nodes if isinstance(node, Blueprint)]
+
+    def has_programs(self) -> bool:
+        return any(blueprint.kind._is_program for blueprint in self.blueprints())

@@ -56,6 +56,7 @@ class Node:
     ignore: ClassVar[Collection[str]] = ()  # attributes, at any depth, that are not compared
     # While a model is checked, `f(node, *arguments)` replaces the function of this dotted name.
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
+    _is_program: ClassVar[bool] = False  # tells a `Program` without importing asyncio
 
     if not TYPE_CHECKING:  # type checkers should compare the arguments with those of __init__
 
@@ -325,7 +326,9 @@ def initialize(
     effects.timers.clear()
     if kind.__init__ is object.__init__ and (args or kwargs):
         effects.refuse(f"{kind.__name__}() takes no arguments")
-    run_init = partial(with_effects, effects, "__init__", partial(kind.__init__, node, *args, **kwargs))
+    run_init = partial(
+        with_effects, effects, "__init__", partial(kind.__init__, node, *args, **kwargs)
+    )
     result = node._construct(effects, run_init, crashed=before or None)
     require_plain_method(effects, result)
     require_declared_handlers(effects, node)

@@ -127,6 +127,7 @@ def shape_of(kind: Any) -> Shape:
     has_value = kind.__hash__ not in (None, object.__hash__)
     # The `==` of a bound method or a weak reference compares the address of another object.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
+    is_value = is_value and not str(kind.__module__).startswith("asyncio.")  # nor is a handle
     cached = (name for name, member in members if isinstance(member, cached_property))
     return Shape(
         container=container,
@@ -215,6 +216,9 @@ class Comparison:
         """Queue the parts of two objects of one class. Return False if they visibly differ."""
         path, left, right = pair
         base = shape.container
+        # A program's clock and its readings count only by their distance from now.
+        if type(left).__module__ == "roamcheck.nodes.programs.clock" and hasattr(left, "compared"):
+            return bool(left.compared() == right.compared())
         if base in SEQUENCES:
             if base.__len__(left) != base.__len__(right):
                 return False

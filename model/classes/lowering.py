@@ -206,7 +206,7 @@ class Lowering:
     def idle_timer_tables(self) -> Iterator[str]:
         """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
         for kind, reported in self.nodes.handler_warnings.items():
-            if has_method(kind, "timers") or not has_method(kind, "timeout"):
+            if kind._is_program or has_method(kind, "timers") or not has_method(kind, "timeout"):
                 continue
             if any(s.timers for s in self.nodes.table.states.values() if s.kind is kind):
                 continue

@@ -100,7 +100,11 @@ class Loop(SelectorLoop):  # type: ignore[misc]
         return self.clock.read()
 
     def call_at(
-        self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
+        self,
+        when: float,
+        callback: Callable[..., object],
+        *args: Any,
+        context: Context | None = None,
     ) -> asyncio.TimerHandle:
         if not isinstance(when, Instant):
             self.clock[1] = "all"
@@ -171,7 +175,14 @@ class Loop(SelectorLoop):  # type: ignore[misc]
     # ---- names, and what is refused --------------------------------------------------------------
 
     async def getaddrinfo(
-        self, host: str, port: Any, *, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
+        self,
+        host: str,
+        port: Any,
+        *,
+        family: int = 0,
+        type: int = 0,
+        proto: int = 0,
+        flags: int = 0,
     ) -> list[tuple[Any, ...]]:
         address = self.hosts.get(host, host) or self.kernel.name, int(port or 0)
         return [(family or socket.AF_INET, type or socket.SOCK_STREAM, proto, "", address)]

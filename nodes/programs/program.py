@@ -55,6 +55,7 @@ class Program(Node):
         "time.perf_counter": now,
         "os.getpid": lambda program: 1,  # or a trace would not replay in another process
     }
+    _is_program = True
     _readers = READERS
 
     def __init_subclass__(cls, **options: Any) -> None:

@@ -56,5 +56,9 @@ def settings_of(program: object) -> Settings:
 
 def changed_setting(program: object, settings: Settings) -> str | None:
     """Return the name of a setting that no longer has its value from `__init__`."""
-    changed = (n for n, value in zip(Settings._fields, settings, strict=True) if getattr(program, n) != value)
+    changed = (
+        n
+        for n, value in zip(Settings._fields, settings, strict=True)
+        if getattr(program, n) != value
+    )
     return next(changed, None)

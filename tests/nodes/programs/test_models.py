@@ -1,0 +1,53 @@
+"""The verdicts of whole programs, with and without their planted bugs."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from roamcheck import check, load
+
+MODELS = Path(__file__).parent / "models"
+pytestmark = pytest.mark.integration
+
+
+def violated(model, **parameters):
+    """Return the names of the properties that fail. All others must hold."""
+    result = check(load(MODELS / f"{model}.py", params=parameters))
+    verdicts = {
+        name: each.status for name, each in result.properties.items()
+    }
+    assert set(verdicts.values()) <= {"holds", "violated"}, result
+    return [name for name, verdict in verdicts.items() if verdict == "violated"]
+
+
+@pytest.mark.parametrize(
+    ("parameters", "expected"),
+    [
+        ({}, []),
+        ({"clients": 3}, []),
+        ({"overlaps": 1}, []),
+        ({"bug": "leak"}, ["unlocked"]),
+        ({"bug": "release", "clients": 3}, ["exclusive"]),
+    ],
+    ids=str,
+)
+def test_lock_service(parameters, expected):
+    assert violated("lock_service", **parameters) == expected
+
+
+@pytest.mark.parametrize(("durable", "expected"), [(True, []), (False, ["at_most_once"])])
+def test_a_client_that_reconnects_pays_twice_unless_the_server_remembers(durable, expected):
+    assert violated("reconnecting_client", durable=durable) == expected
+
+
+def test_only_an_overlap_shows_that_wait_for_swallows_a_cancellation():
+    assert violated("swallowed_cancel") == (["stops"] if sys.version_info < (3, 12) else [])
+    assert violated("swallowed_cancel", overlaps=0) == []
+
+
+def test_redis_gives_a_cancelled_request_s_reply_to_the_next():
+    redis = pytest.importorskip("redis")
+    if redis.VERSION[:2] != (4, 5) or redis.VERSION == (4, 5, 4):
+        pytest.skip("the verdict is known for redis 4.5.1 to 4.5.3, and for 4.5.5")
+    assert violated("first_example") == (["own_reply"] if redis.VERSION < (4, 5, 4) else [])

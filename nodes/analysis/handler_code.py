@@ -27,7 +27,7 @@ from roamcheck.nodes.values.identity import attributes
 
 from .bytecode import global_names, nested_code
 from .origins import Origin, module_origin, origin_of
-from .syntax_trees import parse_functions
+from .syntax_trees import Def, parse_functions
 
 CONSTRUCTORS = ("__init__", "__post_init__")
 MAX_MEMBERS = 200  # of one collection; a table of functions is smaller
@@ -50,7 +50,7 @@ class HandlerFunction:
     """A function that a handler can call. `tree` is None if its source is not available."""
 
     code: CodeType
-    tree: ast.FunctionDef | None
+    tree: Def | None
 
     @cached_property
     def key(self) -> str:
@@ -330,7 +330,7 @@ def name_prefixes(code: CodeType) -> Iterator[str]:
                     yield prefix
 
 
-def tree_of(code: CodeType, namespace: dict[str, Any]) -> ast.FunctionDef | None:
+def tree_of(code: CodeType, namespace: dict[str, Any]) -> Def | None:
     linecache.checkcache(code.co_filename)  # the file may have been edited and loaded again
     parsed, _ = parse_functions([(code, namespace)])
-    return next((f.tree for f in parsed if isinstance(f.tree, ast.FunctionDef)), None)
+    return next((f.tree for f in parsed if isinstance(f.tree, Def)), None)

@@ -33,7 +33,7 @@ from .set_usage import (
     is_sending,
     stored_names,
 )
-from .syntax_trees import Function, callable_name
+from .syntax_trees import Def, Function, callable_name
 
 Taint: TypeAlias = frozenset[tuple[str, ...]]
 Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
@@ -298,7 +298,7 @@ class Body:
         self.taints = taints
         self.depth = depth
         self.result = CLEAN  # of all that was returned so far
-        self.closures: dict[ast.FunctionDef, None] = {}
+        self.closures: dict[Def, None] = {}
         self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
         self.is_property = not depth and function.code in flow.properties
         self.verdict_texts: list[ast.expr] = []  # these describe a violation, whatever they say
@@ -358,6 +358,8 @@ class Body:
                 return joined(taint if key is None else wrapped(taint) for key, taint in pairs)
             case ast.Starred(value):
                 return self.iterate(value, self.visit(value))
+            case ast.Await(value):  # a call of `async def` already has the taint of its result
+                return self.visit_result(value, is_blind)
             case ast.Yield(ast.expr() as value):
                 taint = self.visit_result(value)
                 self.result |= wrapped(taint) | (taint & {(SENDS,)})
@@ -423,7 +425,7 @@ class Body:
                     self.assign(target, self.visit_result(value))
             case ast.AugAssign(target, operator, value):
                 self.assign(target, self.visit_operator(target, operator, value))
-            case ast.For() | ast.While():
+            case ast.For() | ast.AsyncFor() | ast.While():
                 self.visit_loop(node)
             case ast.If(test, body, orelse):
                 self.visit(test, is_blind=True)
@@ -444,7 +446,7 @@ class Body:
                 self.verdict_texts = final_texts(value) if self.is_property else []
                 taint = self.visit_result(value)
                 self.result |= taint
-            case ast.FunctionDef():
+            case ast.FunctionDef() | ast.AsyncFunctionDef():
                 self.closures[node] = None
                 self.visit_closure(node)
             case ast.Assert(test):
@@ -454,7 +456,7 @@ class Body:
             case _:
                 self.visit_all(ast.iter_child_nodes(node))
 
-    def visit_closure(self, node: ast.FunctionDef) -> None:
+    def visit_closure(self, node: Def) -> None:
         """Visit a nested function with the present taints of the variables that it captures."""
         inner = Body(self.flow, self.function, dict(self.taints), self.depth)
         inner.is_property = False
@@ -478,18 +480,18 @@ class Body:
             after |= {name: taint | after.get(name, CLEAN) for name, taint in self.taints.items()}
         self.taints = after
 
-    def visit_loop(self, node: ast.For | ast.While) -> None:
+    def visit_loop(self, node: ast.For | ast.AsyncFor | ast.While) -> None:
         """Visit a loop again until a pass sees all that the previous one has assigned."""
         self.loops += 1
         before = None
         while before != self.taints:
             before = dict(self.taints)
-            if isinstance(node, ast.For):
-                source = self.visit(node.iter)
-                is_blind = is_set(source) and self.is_blind_loop(node)
-                self.assign(node.target, self.iterate(node.iter, source, is_blind))
-            else:
+            if isinstance(node, ast.While):
                 self.visit(node.test, is_blind=True)
+            else:
+                source = self.visit(node.iter)
+                is_blind = is_set(source) and isinstance(node, ast.For) and self.is_blind_loop(node)
+                self.assign(node.target, self.iterate(node.iter, source, is_blind))
             self.visit_branches([node.body, node.orelse])
             self.taints |= {n: taint | self.taints.get(n, CLEAN) for n, taint in before.items()}
         self.loops -= 1

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from .origins import Origin, origin_of
 from .plain_values import SCALARS, Evaluator, plain, shallow
-from .syntax_trees import parse
+from .syntax_trees import Def, parse
 
 GET_ITER = opmap["GET_ITER"]
 OPERATIONS = (opmap["BINARY_OP"], opmap["COMPARE_OP"])
@@ -221,7 +221,7 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
         # Otherwise the loop is over a lazy iterator, such as `chain`, that has reached a set.
         if starts_loop and isinstance(node, ast.For):
             scope: ast.AST = node
-            while scope in parents and not isinstance(scope, ast.FunctionDef):
+            while scope in parents and not isinstance(scope, Def):
                 scope = parents[scope]
             return classify_loop(node, scope)
         if starts_loop or isinstance(node, ast.Call):
@@ -359,7 +359,8 @@ def is_addressed_to(pair: ast.expr, member: ast.expr) -> bool:
 def has_effects(node: ast.AST) -> bool:
     """Return whether some syntax shows an effect by itself, whatever its callees do."""
     return any(
-        isinstance(part, ast.NamedExpr) or called_name(part) in MUTATORS for part in ast.walk(node)
+        isinstance(part, ast.NamedExpr | ast.Await) or called_name(part) in MUTATORS
+        for part in ast.walk(node)
     )
 
 

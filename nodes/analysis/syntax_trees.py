@@ -15,7 +15,8 @@ from typing import Any, TypeAlias
 from .bytecode import imports
 from .origins import top_level
 
-Definition: TypeAlias = ast.FunctionDef | ast.Lambda
+Def: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
+Definition: TypeAlias = Def | ast.Lambda
 Compiled: TypeAlias = tuple[CodeType, dict[str, Any]]  # a function's code and globals
 COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
 
@@ -97,7 +98,7 @@ def definitions(source: str) -> dict[tuple[str, int], list[Definition]]:
         if is_simple and lambdas.isdisjoint(range(node.lineno, (node.end_lineno or 0) + 1)):
             continue
         queue += ast.iter_child_nodes(node)
-        if isinstance(node, ast.FunctionDef):
+        if isinstance(node, Def):
             # A code object's first line is that of its first decorator.
             line = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
             index.setdefault((node.name, line), []).append(node)

@@ -88,6 +88,21 @@ def test_warning_follows_a_set_into_a_method(receive, tmp_path):
     assert program.location("def walk") in warning
 
 
+@pytest.mark.parametrize(
+    "members",
+    [
+        "async def walk(self): return [*{1, 2}]",
+        "async def pair(self): return {1, 2}\nasync def walk(self): return [*await self.pair()]",
+        "async def pairs(self): yield {1, 2}\n"
+        "async def walk(self): return [[*x] async for x in self.pairs()]",
+    ],
+)
+def test_warning_names_the_line_in_a_coroutine(members, tmp_path):
+    program = Program("", "self.walk().close()", members=members)
+    (warning,) = program.check(tmp_path).warnings
+    assert f"a set may be iterated at {program.location('def walk')}," in warning
+
+
 @pytest.mark.parametrize("receive", SILENT)
 def test_sets_whose_order_is_covered_get_no_warning(receive, tmp_path):
     result = Program("self.x = {1, 2}", receive, module=HELPERS).check(tmp_path)

@@ -110,7 +110,8 @@ class DirectProperty:
         A node that has changed its class also counts as what it was at first.
         """
         names = self.layout.nodes
-        classes = tuple(map(node_class, nodes)) if self.ranging else ()
+        # `nodes` may be a whole state, which begins with the nodes.
+        classes = tuple(map(node_class, nodes[: len(names)])) if self.ranging else ()
         if classes not in self.known:
             initial = {(*map(node_class, map(n.get, names)),) for n in self.layout.initial_nodes}
             at_first = set.intersection(*map(self.fitting, initial))

@@ -319,3 +319,16 @@ def test_a_stored_run_that_no_longer_fails_is_deleted(tmp_path):
 
     assert len(stored_after(steps=9)) == 1
     assert not stored_after(steps=1)
+
+
+def test_properties_of_pairs_of_nodes_keep_the_runs_on_live_objects():
+    def never_far_apart(one: Sender, other: Sender):
+        return abs(one.count - other.count) <= 3
+
+    class Sink(Node):
+        def receive(self, sender, message):
+            pass
+
+    pair = Network({"a": Sender(), "c": Sender(), "b": Sink()}, always=[never_far_apart])
+    stats = search(pair, strategy="random", examples=40).stats
+    assert stats.live_examples == stats.examples == 40

@@ -120,10 +120,14 @@ class Diagnostician:
     def note(self, progress: Progress, seconds: float) -> str:
         assert isinstance(self.builder.system, NetworkSystem)
         diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
+        total = diagnosis.states
+        # No limit is in the way, so the time goes elsewhere, such as into starting Spark's jobs.
+        if total is not None and total <= (self.options.max_states or inf):
+            return f"the model has {total:,} state{'s' * (total != 1)} in all"
         if self.state_limit() is None:
             diagnosis = replace(diagnosis, limit="max_memory")
         lines = [self.outlook()]
-        for line in map(escape_controls, diagnosis.lines()):
+        for line in map(escape_controls, diagnosis.lines(is_running=True)):
             lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
         return "\n".join(lines)
 

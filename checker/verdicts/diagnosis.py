@@ -93,7 +93,7 @@ class Diagnosis:
             return "finite"
         return "looks-finite" if self.runs else "unknown"
 
-    def lines(self) -> list[str]:
+    def lines(self, is_running: bool = False) -> list[str]:
         """Return paragraphs for the user. The steps of a cycle are indented."""
         option = f"--{self.limit.replace('_', '-')} ({self.limit} in Python)"
         if self.cycle is not None:
@@ -104,7 +104,8 @@ class Diagnosis:
             claim = f"The model looks finite: all {self.runs} sample runs stopped growing."
         else:
             claim = "The model may be infinite or just large: sample runs did not tell which."
-        advice = f"Raise {option}, or make the model smaller."
+        verb = "If the search stops there, raise" if is_running else "Raise"
+        advice = f"{verb} {option}, or make the model smaller."
         if self.limit == "max_memory":
             advice = f"States beyond {option} go to disk. To save time, make the model smaller."
         return [claim, *(factor.line() for factor in self.factors), advice]

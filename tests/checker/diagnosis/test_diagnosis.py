@@ -311,6 +311,22 @@ def test_note_about_a_long_search_leaves_that_search_alone(monkeypatch, caplog):
     assert (result.stats.states, SHOWN) == (20, [])
 
 
+@pytest.mark.parametrize(
+    ("max_states", "ending"),
+    [
+        (None, "note: still searching: the model has 11 states in all"),
+        (5, "If the search stops there, raise --max-states (max_states in Python), or make the"),
+    ],
+)
+def test_the_note_gives_advice_only_for_a_limit_in_the_way(max_states, ending, monkeypatch, caplog):
+    monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
+    monkeypatch.setattr(run, "NOTE_SHARE", 1e12)
+    with caplog.at_level(logging.WARNING, "roamcheck"):
+        check(Network({"a": Counter(20)}), max_states=max_states)
+    (note,) = caplog.messages
+    assert " ".join(note.split()).removesuffix(" model smaller.").endswith(ending)
+
+
 def test_a_diagnosis_without_time_leaves_only_the_limit_in_the_note(monkeypatch, caplog):
     monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(run, "NOTE_SHARE", 0)

@@ -36,6 +36,7 @@ MAX_EXACT_STATES = 3_000  # of the exact pass without one, where the greedy pass
 
 GRACE_SECONDS = 2  # to match one more line
 MAX_FINISHING_STATES = 3_000  # once all lines match but steps are still pending
+MAX_AWAITED_TICKS = 200  # only to name what is pending; an hour may take millions
 ASSUMED_STEPS_PER_LINE = 4  # this many cost as much as a line gains, since they may never end
 LONG_LOG_LINES = 1_000  # from here on, a run of forced steps is stored as one visit
 
@@ -464,12 +465,26 @@ class LogSearch(StepSelector):
         """Name the pending steps; if only time can pass, name those that it enables."""
         steps = self.model.steps
         pending = [*self.pending_steps(state)]
-        while pending == [self.tick]:
+        for _ in range(MAX_AWAITED_TICKS):
+            if pending != [self.tick]:
+                break
             after = self.outcome(pending[0], state)
             # Stop if the tick yields no state (it is disabled or raises), or nothing follows it.
             if not isinstance(after, tuple) or not (later := [*self.pending_steps(after)]):
                 break
             state = after
             pending = later
+        else:
+            pending = self.earliest_timeouts(state) or pending
         # The tick is named only if nothing else is pending.
         return tuple(str(steps[n]) for n in pending if n != self.tick or len(pending) == 1)
+
+    def earliest_timeouts(self, state: State) -> list[int]:
+        """Return the step that fires a timer of the node whose timers may be due first."""
+        waits = [
+            (earliest, number)
+            for number, step in enumerate(self.model.steps)
+            if step.action == "timeout" and step.serves is not None
+            for _, earliest, _ in getattr(state[step.serves], "clocks", ())
+        ]
+        return [min(waits)[1]] if waits else []

@@ -1,11 +1,12 @@
 """Widened durations give the verdicts of exact ticks, at a cost that ignores the unit of time."""
 
+import json
 from dataclasses import replace
 from random import Random
 
 import pytest
 
-from roamcheck import Network, Node, check, load, search
+from roamcheck import Network, Node, check, load, search, validate
 from roamcheck.checker import refinement
 from roamcheck.checker.check import check_system
 from roamcheck.checker.loading.network_builder import NetworkBuilder
@@ -293,3 +294,20 @@ def test_at_rest_needs_a_real_quiescent_state(monkeypatch):
     nodes = {"watcher": StoppingEcho("other", 0.5), "other": StoppingEcho("watcher", 0.5)}
     result = check(Network(nodes, latency=(0.1, 0.1), at_rest=[is_anything]))
     assert result["is_anything"].reason == "not checked: no state is quiescent"
+
+
+@pytest.mark.integration
+def test_logs_that_stop_an_hour_before_a_timer_are_matched_without_waiting(tmp_path):
+    (tmp_path / "network.json").write_text('{"format": "roamcheck-network/1", "set": {}}')
+    line = {"do": "take", "from": "server", "message": "go"}
+    (tmp_path / "holder.ndjson").write_text(json.dumps(line) + "\n")
+    (tmp_path / "server.ndjson").write_text("")
+    explanation = validate(tmp_path, lease(3_600, 7_200, latency=0.001)).explanation
+    assert (explanation.lines, explanation.gave_up) == (1, False)
+    assert explanation.pending == ("timeout(holder)",)
+
+
+@pytest.mark.integration
+def test_the_fixture_widens(roamcheck):
+    roamcheck(lease(3_600, 7_200, latency=0.001)).holds(holder_first, both_ring)
+    roamcheck(lease(7_200, 3_600, latency=0.001)).violated(holder_first)

@@ -176,7 +176,7 @@ class Loop(SelectorLoop):  # type: ignore[misc]
 
     async def getaddrinfo(
         self,
-        host: str,
+        host: str | bytes | None,
         port: Any,
         *,
         family: int = 0,
@@ -184,7 +184,8 @@ class Loop(SelectorLoop):  # type: ignore[misc]
         proto: int = 0,
         flags: int = 0,
     ) -> list[tuple[Any, ...]]:
-        address = self.hosts.get(host, host) or self.kernel.name, int(port or 0)
+        name = host.decode() if isinstance(host, bytes) else host or ""  # anyio passes bytes
+        address = self.hosts.get(name, name) or self.kernel.name, int(port or 0)
         return [(family or socket.AF_INET, type or socket.SOCK_STREAM, proto, "", address)]
 
     async def _ensure_resolved(self, address: Any, *, loop: object, **options: int) -> Any:

@@ -130,7 +130,7 @@ class Observer:
             ):
                 general.append(name)
                 continue
-            for chosen in prop.assignments(state):
+            for chosen in prop.choices([state[slot].node for slot in self.slots]):
                 slots = [self.executor.layout.slot[chosen.get(p, p)] for p in parameters]
                 read = tuple(sorted(set(slots)))
                 if read not in groups:
@@ -165,13 +165,12 @@ class Observer:
         return suspects
 
     def update_awaiting(self, name: str, state: State) -> None:
-        prop = self.executor.direct[name]
-        trigger, response = prop.functions
         with self.executor.lending():
-            for number, chosen in enumerate(prop.assignments(state)):
-                if prop.call(response, chosen, state):
+            evaluated = self.executor.direct[name].evaluated(state)
+            for number, (trigger, response) in enumerate(evaluated):
+                if response.result:
                     self.awaiting.discard((name, number))
-                elif prop.call(trigger, chosen, state):
+                elif trigger.result:
                     self.awaiting.add((name, number))
 
     # ---- repeated states -------------------------------------------------------------------------

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from functools import partial
 from itertools import product
 from operator import itemgetter
@@ -84,18 +84,9 @@ class DirectProperty:
 
     def is_flagged(self, state: Sequence[Any]) -> bool:
         """Return whether some choice of nodes fails, meets the goal, or awaits the response."""
-        nodes = [value.node for value in state[: len(self.layout.nodes)]]  # in the first slots
-        addresses = [*map(id, nodes)]
         is_leads_to = self.kind is PropertyKind.LEADS_TO
         is_goal = self.kind is PropertyKind.REACHABILITY
-        for calls in self.assignments(nodes):
-            for call in calls:
-                # Most steps leave most nodes in the very same state, which needs no evaluation.
-                picked = None if call.pick is None else call.pick(addresses)
-                if picked is None or picked != call.addresses:
-                    call.result = self.evaluate(call.function, call.bindings, state)
-                    call.addresses = picked
-                    call.nodes = nodes
+        for calls in self.evaluated(state):
             if is_leads_to:
                 is_flagged = calls[0].result and not calls[1].result
             else:
@@ -104,26 +95,40 @@ class DirectProperty:
                 return True
         return False
 
+    def evaluated(self, state: Sequence[Any]) -> Iterator[list[BoundCall]]:
+        """Yield the calls for each choice of nodes, with their results in this state."""
+        nodes = [value.node for value in state[: len(self.layout.nodes)]]  # in the first slots
+        addresses = [*map(id, nodes)]
+        for calls in self.assignments(nodes):
+            for call in calls:
+                # Most steps leave most nodes in the very same state, which needs no evaluation.
+                picked = None if call.pick is None else call.pick(addresses)
+                if picked is None or picked != call.addresses:
+                    call.result = self.evaluate(call.function, call.bindings, state)
+                    call.addresses = picked
+                    call.nodes = nodes
+            yield calls
+
     def assignments(self, nodes: Sequence[Any]) -> list[list[BoundCall]]:
-        """Return the calls for each way to give the ranging parameters nodes of their classes.
+        """Return the calls for each of the `choices`, which depend only on the nodes' classes."""
+        classes = tuple(map(node_class, nodes)) if self.ranging else ()
+        if classes not in self.known:
+            self.known[classes] = [
+                [self.bind(function, chosen) for function in self.functions]
+                for chosen in self.choices(nodes)
+            ]
+        return self.known[classes]
+
+    def choices(self, nodes: Sequence[Any]) -> list[dict[str, str]]:
+        """Return each way to give the ranging parameters nodes of their classes.
 
         A node that has changed its class also counts as what it was at first.
         """
         names = self.layout.nodes
-        # `nodes` may be a whole state, which begins with the nodes.
-        classes = tuple(map(node_class, nodes[: len(names)])) if self.ranging else ()
-        if classes not in self.known:
-            initial = {(*map(node_class, map(n.get, names)),) for n in self.layout.initial_nodes}
-            at_first = set.intersection(*map(self.fitting, initial))
-            fitting = self.fitting(classes) if self.ranging else set()
-            choices = [
-                dict(zip(self.ranging, chosen, strict=True))
-                for chosen in sorted(fitting | at_first)
-            ]
-            self.known[classes] = [
-                [self.bind(function, chosen) for function in self.functions] for chosen in choices
-            ]
-        return self.known[classes]
+        initial = {(*map(node_class, map(n.get, names)),) for n in self.layout.initial_nodes}
+        at_first = set.intersection(*map(self.fitting, initial))
+        now = self.fitting(tuple(map(node_class, nodes)))
+        return [dict(zip(self.ranging, chosen, strict=True)) for chosen in sorted(now | at_first)]
 
     def fitting(self, classes: tuple[type, ...]) -> set[tuple[str, ...]]:
         """Return the choices of nodes for the ranging parameters, if the nodes have `classes`."""

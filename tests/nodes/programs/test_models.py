@@ -14,9 +14,7 @@ pytestmark = pytest.mark.integration
 def violated(model, **parameters):
     """Return the names of the properties that fail. All others must hold."""
     result = check(load(MODELS / f"{model}.py", params=parameters))
-    verdicts = {
-        name: each.status for name, each in result.properties.items()
-    }
+    verdicts = {name: each.status for name, each in result.properties.items()}
     assert set(verdicts.values()) <= {"holds", "violated"}, result
     return [name for name, verdict in verdicts.items() if verdict == "violated"]
 

@@ -9,8 +9,17 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
+from gc import get_referents
 from inspect import getattr_static
-from types import AsyncGeneratorType, CoroutineType, GeneratorType, MemberDescriptorType
+from types import (
+    AsyncGeneratorType,
+    CoroutineType,
+    FrameType,
+    FunctionType,
+    GeneratorType,
+    MemberDescriptorType,
+    ModuleType,
+)
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
 from .errors import ModelError
@@ -24,6 +33,7 @@ from .values.snapshot import Packet
 
 T = TypeVar("T")
 DEFAULT_SECONDS = 1
+NO_EXCEPTION = "no_exception"  # the built-in property that no handler raises
 CONSTRUCTION = ("__init__", "restart")
 WITHOUT_EFFECTS = frozenset({*CONSTRUCTION, *QUERIES})
 HANDLER_NAMES = frozenset(HANDLERS)
@@ -74,6 +84,10 @@ class Node:
         A `Program` overrides this, since it needs an event loop whatever `__init__` does.
         """
         return run_init()
+
+    def _unretrieved_error(self) -> BaseException | None:
+        """Return an exception that violates `no_exception` if the network is now quiescent."""
+        return None
 
     def send(self, to: str, message: Any, *, connection: int | None = None) -> None:
         """Send a copy of `message`, as it is now, on this TCP connection or else on the newest."""
@@ -242,6 +256,21 @@ def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
 def allocate(kind: type[T]) -> T:
     """Return an instance on which `__init__` has not run."""
     return object.__new__(kind)
+
+
+def refers_to(root: object, target: object) -> bool:
+    """Return whether `target` is reachable from `root`, other than through classes or globals."""
+    queue: list[Any] = [root]
+    visited = set()
+    for value in queue:  # the queue grows during the loop
+        if id(value) not in visited and not isinstance(value, type | ModuleType | FrameType):
+            visited.add(id(value))
+            # A function's referents include its globals, so follow only what it has captured.
+            is_function = isinstance(value, FunctionType)
+            queue += (
+                (value.__closure__, value.__defaults__) if is_function else get_referents(value)
+            )
+    return id(target) in visited
 
 
 def has_handler(kind: type[Node], event: str) -> bool:

@@ -365,7 +365,8 @@ def restricted(model: Model, selected: Sequence[str]) -> Model:
         if name not in (*known, NO_EXCEPTION):
             choices = ", ".join(known or [NO_EXCEPTION])
             raise UsageError(f"unknown property {name!r}; choose from {choices}")
-    kept = (prop for prop in model.properties if prop.name in (selected or known))
+    names = {*(selected or known), NO_EXCEPTION}
+    kept = (prop for prop in model.properties if prop.name in names)
     return replace(model, properties=tuple(kept))
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import roamcheck
 from roamcheck.model.interface import Model
+from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 
-NO_EXCEPTION = "no_exception"  # the built-in invariant that no handler raises
 PACKAGE_FOLDER = Path(roamcheck.__file__).parent
 INDENT = " " * 8
 

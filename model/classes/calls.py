@@ -11,10 +11,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cached_property, partial
-from gc import get_referents
 from os.path import basename
 from traceback import clear_frames, walk_tb
-from types import FrameType, FunctionType, ModuleType
 from typing import Any, NamedTuple, TypeVar
 
 from roamcheck.nodes.analysis.set_usage import Usage
@@ -23,6 +21,7 @@ from roamcheck.nodes.class_node import (
     Effects,
     Node,
     initialize,
+    refers_to,
     run_handler,
     run_query,
 )
@@ -73,22 +72,26 @@ class NodeFailure(HandlerError):
 
     @cached_property
     def place(self) -> str:
-        """The exception's type, and its innermost line outside the standard library.
+        return place_of(self.error)
 
-        Where the stack overflows depends on the checker's own frames. So the line of a
-        RecursionError is the outermost one that is also in the deeper half of the traceback.
-        """
-        locations = []
-        for frame, line in walk_tb(self.error.__traceback__):
-            module = str(frame.f_globals.get("__name__"))
-            package = module.partition(".")[0]
-            if package != "roamcheck" and package not in sys.stdlib_module_names:
-                locations.append(f"{basename(frame.f_code.co_filename)}:{line}")
-        location = locations[-1] if locations else "?"
-        if isinstance(self.error, RecursionError):
-            deeper_half = set(locations[len(locations) // 2 :])
-            location = next((each for each in locations if each in deeper_half), location)
-        return f"{type(self.error).__name__} at {location}"
+
+def place_of(error: BaseException) -> str:
+    """Return the exception's type, and its innermost line outside the standard library.
+
+    Where the stack overflows depends on the checker's own frames. So the line of a
+    RecursionError is the outermost one that is also in the deeper half of the traceback.
+    """
+    locations = []
+    for frame, line in walk_tb(error.__traceback__):
+        module = str(frame.f_globals.get("__name__"))
+        package = module.partition(".")[0]
+        if package != "roamcheck" and package not in sys.stdlib_module_names:
+            locations.append(f"{basename(frame.f_code.co_filename)}:{line}")
+    location = locations[-1] if locations else "?"
+    if isinstance(error, RecursionError):
+        deeper_half = set(locations[len(locations) // 2 :])
+        location = next((each for each in locations if each in deeper_half), location)
+    return f"{type(error).__name__} at {location}"
 
 
 class ScriptedCall(Effects):
@@ -232,21 +235,6 @@ class ScriptedCall(Effects):
 def is_mutable(value: object) -> bool:
     """Return whether a value is data that can change. Callables and sentinels are not."""
     return not (is_immutable(value) or callable(value) or type(value) is object)
-
-
-def refers_to(node: Node, target: object) -> bool:
-    """Return whether `target` is reachable from the node, other than through classes or globals."""
-    queue: list[Any] = [node]
-    visited = set()
-    for value in queue:  # the queue grows during the loop
-        if id(value) not in visited and not isinstance(value, type | ModuleType | FrameType):
-            visited.add(id(value))
-            # A function's referents include its globals, so follow only what it has captured.
-            is_function = isinstance(value, FunctionType)
-            queue += (
-                (value.__closure__, value.__defaults__) if is_function else get_referents(value)
-            )
-    return id(target) in visited
 
 
 def all_choices(call: HandlerCall, run: Callable[[Script], tuple[ScriptedCall, T]]) -> Sequence[T]:

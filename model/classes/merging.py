@@ -11,7 +11,12 @@ from collections.abc import Callable, Container, Hashable, Mapping
 from functools import cached_property, partial
 from typing import Any, NoReturn
 
-from roamcheck.model.compiler.steps import CHANGES_CLASS, GAINS_HANDLER, BranchLimitExceeded
+from roamcheck.model.compiler.steps import (
+    CHANGES_CLASS,
+    GAINS_HANDLER,
+    UNRETRIEVED,
+    BranchLimitExceeded,
+)
 from roamcheck.nodes.class_node import Node, has_handler
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
@@ -43,6 +48,7 @@ class MergedSnapshot(Snapshot):
         self.variants = [state]
         self.name = state.definition.name
         self.kind = state.kind
+        self.unretrieved = state.unretrieved
         self.is_merged = merger.merges(state.definition.kind)
         # By `call_key`: the call, and its results, which all variants must share.
         self.reactions: dict[str, tuple[HandlerCall, tuple[Any, ...]]] = {}
@@ -150,6 +156,8 @@ class Merger:
     def snapshot(self, state: LocalState) -> MergedSnapshot:
         """Return a state's snapshot. A new variant must match all that was applied to it."""
         if state not in self.by_state:
+            if state.unretrieved and UNRETRIEVED not in self.branch_limits:
+                raise BranchLimitExceeded(1, UNRETRIEVED)  # which adds a property
             digest = state.unordered_digest if self.merges(state.definition.kind) else state.digest
             if (snapshot := self.by_digest.get(digest)) is None:
                 snapshot = self.by_digest[digest] = MergedSnapshot(self, digest, state)

@@ -29,7 +29,7 @@ from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.nodes.values.text import paths
 from roamcheck.nodes.values.thawing import thaw
 
-from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices
+from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices, place_of
 
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
@@ -75,6 +75,7 @@ class LocalState:
         # The form omits the attributes that the class lists in `ignore`, so it is not enough.
         self.is_thawable = frozen.is_thawable and not definition.kind.ignore
         self.has_sets = frozen.has_sets
+        self.unretrieved: str | None = None  # as in `Snapshot`
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
         self.reactions: dict[str, tuple[Any, ...]] = {}  # by `call_key`
 
@@ -317,6 +318,8 @@ class LocalStateTable:
         state = self.states.get(key)
         if state is None:
             state = LocalState(definition, type(node), frozen, timers, context, derivation)
+            if (error := node._unretrieved_error()) is not None:
+                state.unretrieved = place_of(error)
             if self.may_merge:
                 unordered = freeze_node(definition, node, unordered=True)
                 state.unordered_digest = digest((unordered.form, state.context))

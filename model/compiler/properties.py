@@ -20,11 +20,11 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.analysis.none_results import none_is_success
-from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.set_order import convert_sets, decisive_result, property_view
 from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
-from roamcheck.nodes.values.snapshot import PropertyCall, node_class, unpack
+from roamcheck.nodes.values.snapshot import PropertyCall, Snapshot, node_class, unpack
 from roamcheck.nodes.violation import Violation
 
 from .bounds import OUTSIDE_CONSTRAINT
@@ -33,6 +33,7 @@ from .layout import has_tag
 from .network_compiler import NetworkCompiler
 from .node_copies import NodeIdentity, Show
 from .projections import PropertyReads
+from .steps import UNRETRIEVED
 from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
@@ -66,6 +67,21 @@ def compile_properties(compiler: NetworkCompiler) -> Iterator[Property]:
             yield make_property(compiler, name, kind, *funcs)
         else:
             yield Property(name, kind, ())
+    if UNRETRIEVED in compiler.branch_limits:
+        predicates = (
+            Predicate((compiler.slot[node],), partial(unretrieved_exception, node))
+            for node in compiler.nodes
+        )
+        yield Property(NO_EXCEPTION, PropertyKind.QUIESCENT, tuple(predicates))
+
+
+def unretrieved_exception(name: str, values: tuple[Any, ...]) -> Violation | None:
+    """Report a task that has raised. Until the network is quiescent, it may still be awaited."""
+    node = values[0].node
+    if not isinstance(node, Snapshot) or node.unretrieved is None:
+        return None
+    text = f"a task of {name} raised {node.unretrieved}, and nothing retrieved the exception"
+    return Violation(text, describes_failure=True)
 
 
 def looks_like_step_property(compiler: NetworkCompiler, func: PropertyFunction) -> bool:

@@ -46,6 +46,7 @@ Cost = Callable[[Any], Value | Disabled]  # maps a budget to what remains of it
 DynamicFootprint = Callable[[Any], Footprint | Disabled]
 BranchLimits = Mapping[str, int]  # the most outcomes by action, and DISTINCT_MESSAGES
 DISTINCT_MESSAGES = "distinct messages on an unordered channel"
+UNRETRIEVED = "unretrieved exceptions"  # a key of the branch limits, once a program has kept one
 CHANGES_CLASS = "changes of class by "  # with a class name, a key of the branch limits
 GAINS_HANDLER = "changes of class that add "  # likewise, with the name of a handler
 NO_BRANCHING: BranchLimits = MappingProxyType({})

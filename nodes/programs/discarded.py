@@ -39,7 +39,7 @@ class Remains:
         # The attributes from before each crash. A crash runs no `finally` block.
         self.earlier_lives: list[object] = []
         # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
-        self.tasks: list[asyncio.Task[Any]] = []
+        self.tasks: dict[int, asyncio.Task[Any]] = {}  # by address
 
 
 class Copies:

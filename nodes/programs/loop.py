@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from roamcheck.nodes.class_node import CURRENT, handler_effects
+from roamcheck.nodes.class_node import CURRENT, handler_effects, refers_to
 
 from .clock import NEVER, Clock, Instant
 from .discarded import COPIES
@@ -21,6 +21,9 @@ if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop m
     SelectorLoop = Any
 else:
     SelectorLoop = asyncio.selector_events.BaseSelectorEventLoop
+
+
+ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program retrieves them
 
 
 class Future(asyncio.Future[Any]):
@@ -130,6 +133,10 @@ class Loop(SelectorLoop):  # type: ignore[misc]
             self._ready.append(self._scheduled.pop(0))
         for _ in range(len(self._ready)):
             if not (handle := self._ready.popleft()).cancelled():
+                # A task that was made with `asyncio.Task(...)` first shows here.
+                owner = getattr(handle._callback, "__self__", None)
+                if isinstance(owner, asyncio.Task) and not owner.done():
+                    self.watch(owner)
                 handle._run()
         self.inspect_finished_tasks()
 
@@ -141,30 +148,49 @@ class Loop(SelectorLoop):  # type: ignore[misc]
     def create_task(
         self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, **options: Any
     ) -> asyncio.Task[Any]:
-        task = Task(coro, loop=self, name=name or "Task", **options)
-        self.unfinished_tasks().append(task)
+        task: asyncio.Task[Any]
+        if self._task_factory is None:
+            task = Task(coro, loop=self, name=name or "Task", **options)
+        else:
+            task = super().create_task(coro, name=name or "Task", **options)
+        self.watch(task)
         return task
 
-    def unfinished_tasks(self) -> list[asyncio.Task[Any]]:
+    def watch(self, task: asyncio.Task[Any]) -> None:
+        self.unfinished_tasks()[id(task)] = task
+
+    def unfinished_tasks(self) -> dict[int, asyncio.Task[Any]]:
         effects: Any = CURRENT.get()
         # A finalizer or a property may create a task, which will never run.
-        return [] if effects is None else COPIES.hold(effects.node).tasks
+        return {} if effects is None else COPIES.hold(effects.node).tasks
 
     def inspect_finished_tasks(self) -> None:
         """Note their exceptions. A done callback would add an iteration that asyncio has not."""
         tasks = self.unfinished_tasks()
-        for task in [task for task in tasks if task.done()]:
-            tasks.remove(task)
-            # Unlike `exception()`, this does not count as retrieving it.
-            if (error := task._exception) is not None:
-                is_fatal = isinstance(error, AssertionError) or not isinstance(error, Exception)
-                if is_fatal or task is self.main:
-                    self.errors.append(error)
-                else:
-                    self.failed.append(task)
+        for task in [task for task in tasks.values() if task.done()]:
+            del tasks[id(task)]
+            error = task._exception  # unlike `exception()`, this does not retrieve it
             if task is self.main:
                 self.main = None
+                try:
+                    task.result()
+                except BaseException as escaped:  # even a cancellation, as under `asyncio.run`
+                    self.errors.append(escaped)
+            elif isinstance(error, Exception) and not isinstance(error, ALWAYS_FATAL):
+                self.failed.append(task)
+            elif error is not None:
+                self.errors.append(error)
         self.failed = [task for task in self.failed if task._log_traceback]
+
+    def report_lost_tasks(self, program: object) -> None:
+        """Count the exception of a task that the program can no longer reach, and so retrieve."""
+        failed = self.failed
+        self.failed = []
+        for task in failed:
+            if refers_to((program, self.unfinished_tasks()), task):
+                self.failed.append(task)
+            elif task._exception is not None:
+                self.errors.append(task._exception)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         # The finalizer of a future reports with that key. Only the exceptions of tasks count.

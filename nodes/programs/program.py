@@ -77,7 +77,7 @@ class Program(Node):
         remains = COPIES.hold(self)
         if crashed is not None:
             remains.earlier_lives.append((crashed, remains.tasks))
-            remains.tasks = []
+            remains.tasks = {}
         self._loop = loop = Loop(self.name, Clock([EPOCH, None, 0, inf, None]))
         loop.kernel.initial_link = 0 if crashed is None else "down"
         with loop.running():
@@ -89,6 +89,9 @@ class Program(Node):
         loop.hosts = settings.hosts
         loop.clock[2:] = self.memory, settings.horizon or inf, settings.tick and EPOCH
         return result
+
+    def _unretrieved_error(self) -> BaseException | None:
+        return next((task._exception for task in self._loop.failed), None)
 
     # ---- inputs ----------------------------------------------------------------------------------
 
@@ -132,6 +135,7 @@ class Program(Node):
         with loop.running():
             loop.context.run(apply_input)
             self._iterate(effects, may_pause and effects.event in MAY_BRANCH)
+        loop.report_lost_tasks(self)
         for error in loop.errors:
             if isinstance(error, StaleReading):
                 effects.refuse(str(error))

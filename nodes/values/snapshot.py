@@ -55,6 +55,7 @@ class Snapshot(Digested, ABC):
     kind: Any  # the user's class
     is_merged = False  # whether it stands for all states that differ only in dict order
     has_failed = False  # whether it results from an exception that was already reported
+    unretrieved: str | None = None  # describes the exception of a program's task that nobody saw
 
     @abstractmethod
     def restore(self) -> Any:

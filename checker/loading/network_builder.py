@@ -43,6 +43,7 @@ from roamcheck.model.step_properties import StepChecks
 from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.errors import (
     HandlerError,
+    ModelError,
     RebuildModel,
     RoamcheckError,
     UsageError,
@@ -56,9 +57,10 @@ from roamcheck.nodes.violation import Violation
 from .libraries import library_hashes
 from .network_unreached import SearchGaps, missed_lines
 from .network_warnings import network_warnings
+from .survey import survey
 
 if TYPE_CHECKING:
-    from roamcheck.model.classes.lowering import Lowering
+    from roamcheck.model.classes.lowering import ClassNodes, Lowering
 
 RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
 
@@ -105,6 +107,7 @@ class NetworkBuilder(ModelBuilder):
         self.system = system
         self.compiler: NetworkCompiler | None = None  # of the latest model
         self.lowering: Lowering | None = None  # its class nodes, if it has any
+        self.class_nodes: ClassNodes | None = None  # the part of it that outlives a rebuild
         self.model: Model | None = None  # only while `with_layout` runs
         # The memoized handler calls of immutable nodes, kept so that a rebuild repeats none.
         self.reactions: dict[Any, Any] = {}
@@ -132,6 +135,9 @@ class NetworkBuilder(ModelBuilder):
                         return result
                     except RebuildModel as reason:
                         self.learn(reason)
+            except ModelError:
+                self.raise_all_refusals()
+                raise
             except (RoamcheckError, MemoryError):
                 raise
             except BaseException as error:  # in a property or a move
@@ -143,6 +149,12 @@ class NetworkBuilder(ModelBuilder):
                 self.reactions = {}
                 if self.recorder is not None:
                     self.recorder.stop_monitoring()
+
+    def raise_all_refusals(self) -> None:
+        """If a program was refused, raise a ModelError that also lists its other obstacles."""
+        guards: Any = self.class_nodes and self.class_nodes.guards
+        if guards and guards.needs_survey():
+            raise ModelError(survey(guards, lambda: self.build()[0], self.learn)) from None
 
     def learn(self, reason: RebuildModel) -> None:
         """Replace the system by one whose model will not raise `reason` again.
@@ -217,11 +229,9 @@ class NetworkBuilder(ModelBuilder):
             return compiler
         from roamcheck.model.classes.lowering import ClassNodes, Lowering  # slow to import
 
-        if self.lowering is None:
-            nodes = ClassNodes(system.network, system.merges_dicts)
-        else:
-            nodes = self.lowering.nodes
-        self.lowering = Lowering(nodes, limits, system.excluded_failures)
+        if self.class_nodes is None:
+            self.class_nodes = ClassNodes(system.network, system.merges_dicts)
+        self.lowering = Lowering(self.class_nodes, limits, system.excluded_failures)
         return self.make_compiler(self.lowering.network, limits, has_dialling, self.lowering.views)
 
     def make_compiler(self, *arguments: Any) -> NetworkCompiler:

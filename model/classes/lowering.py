@@ -87,7 +87,9 @@ class ClassNodes:
         # Objects that frozen copies of nodes refer to instead of copying them.
         self.references = References([[*map(dict, network.initial_nodes())], network])
         # Detects handlers that change shared state, or use clocks, randomness or I/O.
-        self.guards = Guards(kinds, [*network.harmless], self.references, guard_roots(network))
+        special = (kind._program_guards for kind in kinds if hasattr(kind, "_program_guards"))
+        make_guards: type[Guards] = next(special, Guards)
+        self.guards = make_guards(kinds, [*network.harmless], self.references, guard_roots(network))
         self.shared_arguments = SharedArguments(network, self.guards.shared)
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.

@@ -11,6 +11,7 @@ from __future__ import annotations
 import gc
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -181,14 +182,21 @@ class Guards:
             if (name := frame.f_locals["name"]) in sys.modules:
                 skip_frame(frame, lambda: None)
             else:
-                unchanged = self.shared.unchanged()
-                skip_frame(frame, lambda: self.shared.add_imported(name, unchanged))
+                skip_frame(frame, self.begin_import(name))
         elif origin is Origin.DIAGNOSTIC:
             skip_frame(frame, lambda: None)
         else:
             self.executed[id(code)] = code
             if origin.is_checked:
                 self.shared.add_running(code, frame.f_globals)
+
+    def begin_import(self, name: str) -> Callable[[], None]:
+        """Prepare for the import of a new module, and return what to call after it."""
+        return partial(self.shared.add_imported, name, self.shared.unchanged())
+
+    def needs_survey(self) -> bool:
+        """Return whether to look for further refusals before reporting one, as for programs."""
+        return False
 
     def after_call(self, where: object) -> None:
         """Raise ModelError if shared state has changed. Large state is compared periodically.
@@ -231,7 +239,10 @@ class Guards:
         from .holes import find_holes  # slow to import
 
         yield from self.address_warnings()
-        stubs = [set(getattr(kind, "stubs", ())) for kind in self.kinds]
+        stubs = [
+            {*getattr(kind, "stubs", ()), *getattr(kind, "_builtin_stubs", ())}
+            for kind in self.kinds
+        ]
         yield from find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
 
     def address_warnings(self) -> Iterator[str]:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from inspect import getattr_static
 from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.references import References
@@ -22,63 +23,91 @@ class Patch(NamedTuple):
 
 
 class Stubs:
-    """A context manager that installs the stubs of one node class."""
+    """A context manager that installs the stubs of one node class.
+
+    A `Program` has `_builtin_stubs` as well. They are part of its semantics and no assumption, so
+    they are not listed with the verdict. The class's own take precedence.
+    """
 
     def __init__(self, kind: type[Node], references: References) -> None:
         if not isinstance(kind.stubs, Mapping) or not all(map(callable, kind.stubs.values())):
             raise ModelError(
                 f'{kind.__name__}.stubs must look like {{"os.urandom": lambda node, n: bytes(n)}}'
             )
-        self.patches = [patch for path in kind.stubs for patch in patches(kind, path, references)]
+        self.kind = kind
+        self.references = references
+        self.paths: set[str] = set()
+        self.patches: list[Patch] = []
+        # By the address of a standard function: itself and its replacement.
+        self.standard: dict[int, tuple[Any, Any]] = {}
+        self.searched: set[str] = set()  # the modules in which their aliases have patches
+        self.add({**getattr(kind, "_builtin_stubs", {}), **kind.stubs})
 
     def __enter__(self) -> None:
+        if self.standard and len(sys.modules) != len(self.searched):
+            self.search_new_modules()
         for patch in self.patches:
             setattr(patch.owner, patch.name, patch.replacement)
 
     def __exit__(self, *_: object) -> None:
-        for patch in self.patches:
+        for patch in reversed(self.patches):
             setattr(patch.owner, patch.name, patch.original)
 
+    def add(self, stubs: Mapping[str, Callable[..., Any]]) -> None:
+        """Add stubs by dotted name, such as "os.urandom". Raises ModelError for a wrong name.
 
-def patches(kind: type[Node], path: str, references: References) -> Iterator[Patch]:
-    """Yield the patch for a dotted name, and those for its `from ... import` aliases.
+        Aliases, as from `from os import urandom`, are replaced too: in the node's own modules and,
+        for a standard function, in all third-party modules.
+        """
+        self.paths.update(stubs)
+        functions = {}
+        for path, stub in stubs.items():
+            function, replacement = self.add_patch(str(path), stub)
+            functions[id(function)] = function, replacement
+            if top_level(str(path)) in sys.stdlib_module_names:
+                self.standard[id(function)] = function, replacement
+        own_modules = {base.__module__ for base in self.kind.__mro__[:-2]}  # without Node, object
+        self.add_aliases(own_modules, functions)
+        self.searched.clear()
 
-    `path` is a key of `kind.stubs`, such as "os.urandom". A patch says which attribute to replace
-    while a handler runs. Raises ModelError if the name cannot be found or assigned.
-    """
-    prefix, _, name = str(path).rpartition(".")
-    try:
-        owner = resolve_name(prefix)
-        function = getattr(owner, name)
-        # From a class, take the raw descriptor, so that a static method is restored as one.
-        original = getattr_static(owner, name) if isinstance(owner, type) else function
-        setattr(owner, name, original)  # fails now if the attribute is read-only
-    except (ImportError, AttributeError, TypeError, ValueError) as error:
-        raise ModelError(f"{kind.__name__}.stubs: cannot replace {path!r}: {error}") from None
-    replacement = dispatcher(function, kind.stubs[path])
-    references.add_constant(f"stub of {path}", replacement)  # a node may store the function
-    # As a plain function on a class, the replacement would receive the instance as well.
-    is_static = isinstance(original, staticmethod | classmethod)
-    yield Patch(owner, name, original, staticmethod(replacement) if is_static else replacement)
-    for module_name in importers(kind, prefix):
-        module = sys.modules.get(module_name)
-        if issubclass(type(module), ModuleType):
+    def add_patch(self, path: str, stub: Callable[..., Any]) -> tuple[Any, Any]:
+        """Return the function with this dotted name, and what replaces it from now on."""
+        prefix, _, name = path.rpartition(".")
+        try:
+            owner = resolve_name(prefix)
+            function = getattr(owner, name)
+            # From a class, take the raw descriptor, so that a static method is restored as one.
+            original = getattr_static(owner, name) if isinstance(owner, type) else function
+            setattr(owner, name, original)  # fails now if the attribute is read-only
+        except (ImportError, AttributeError, TypeError, ValueError) as error:
+            raise ModelError(
+                f"{self.kind.__name__}.stubs: cannot replace {path!r}: {error}"
+            ) from None
+        replacement = dispatcher(function, stub)
+        self.references.add_constant(f"stub of {path}", replacement)  # a node may store it
+        # As a plain function on a class, the replacement would receive the instance as well.
+        is_static = isinstance(original, staticmethod | classmethod)
+        member = staticmethod(replacement) if is_static else replacement
+        self.patches.append(Patch(owner, name, original, member))
+        return function, replacement
+
+    def search_new_modules(self) -> None:
+        loaded = set(sys.modules)
+        excluded = {*sys.stdlib_module_names, "roamcheck"}
+        names = [name for name in loaded - self.searched if top_level(name) not in excluded]
+        self.add_aliases(names, self.standard)
+        self.searched = loaded
+
+    def add_aliases(self, modules: Iterable[str], functions: Mapping[int, tuple[Any, Any]]) -> None:
+        """Add a patch for each global of these modules that is one of `functions`, by address."""
+        for module_name in modules:
+            module = sys.modules.get(module_name)
+            if not issubclass(type(module), ModuleType):
+                continue
             namespace = object.__getattribute__(module, "__dict__")  # does not load a lazy module
             for alias, value in [*namespace.items()]:
-                if value is function and f"{module_name}.{alias}" not in kind.stubs:
-                    yield Patch(module, alias, function, replacement)
-
-
-def importers(kind: type[Node], prefix: str) -> list[str]:
-    """Return the modules in which aliases of a function from `prefix` are replaced too.
-
-    These are the node's own modules and, for a standard function, all third-party modules.
-    """
-    names = [base.__module__ for base in kind.__mro__[:-2]]  # without Node and object
-    if prefix.partition(".")[0] in sys.stdlib_module_names:
-        excluded = {*sys.stdlib_module_names, "roamcheck"}
-        names += [name for name in [*sys.modules] if name.partition(".")[0] not in excluded]
-    return [*dict.fromkeys(names)]
+                if id(value) in functions and f"{module_name}.{alias}" not in self.paths:
+                    self.patches.append(Patch(module, alias, *functions[id(value)]))
 
 
 def dispatcher(original: Callable[..., Any], stub: Callable[..., Any]) -> Callable[..., Any]:

@@ -28,6 +28,8 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.guards.external import SUSPECT_NAMES, external_name
 
+from .refusals import refusing
+
 COPIES_PER_COLLECTION = 64
 REMAINS = "_remains_of_program"  # an attribute that a copy has only during a collection
 
@@ -100,6 +102,7 @@ def unobserved() -> Iterator[None]:
         sys.setprofile(stop_external_call)
 
     with ExitStack() as undo:
+        undo.enter_context(refusing(None))
         undo.enter_context(redirect_stdout(StringIO()))
         undo.enter_context(redirect_stderr(StringIO()))
         undo.enter_context(warnings.catch_warnings(action="ignore"))

@@ -9,12 +9,14 @@ import sys
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import Context
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any
 
-from roamcheck.nodes.class_node import CURRENT, handler_effects, refers_to
+from roamcheck.nodes.class_node import CURRENT, Effects, refers_to
 
 from .clock import NEVER, Clock, Instant
 from .discarded import COPIES
+from .environment import own_finalizers
+from .refusals import RefusingLoop, refusing
 from .sockets import Kernel, Socket
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
@@ -47,7 +49,7 @@ class Forgetful(dict[Any, Any]):
         pass
 
 
-class Loop(SelectorLoop):  # type: ignore[misc]
+class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     """The loop of one program.
 
     `errors` has the exceptions that end the program. `failed` has the tasks that have raised, until
@@ -62,6 +64,7 @@ class Loop(SelectorLoop):  # type: ignore[misc]
         self.failed: list[asyncio.Task[Any]] = []
         self.main: asyncio.Task[Any] | None = None  # until it ends
         self.context = Context()  # of `__init__` and `main`, apart from the checker's caller
+        self.finalizers: dict[object, object] = {}  # the registry of `weakref.finalize`
         super().__init__(self.kernel)
         self._transports = Forgetful()
         self._asyncgens: set[object] = set()
@@ -78,7 +81,7 @@ class Loop(SelectorLoop):  # type: ignore[misc]
         return True
 
     @contextmanager
-    def running(self) -> Iterator[None]:
+    def running(self, effects: Effects) -> Iterator[None]:
         """Make this the running loop, in place of any that the checker's caller runs."""
         outer_loop = asyncio._get_running_loop()
         hooks = sys.get_asyncgen_hooks()
@@ -89,7 +92,8 @@ class Loop(SelectorLoop):  # type: ignore[misc]
         sys.set_asyncgen_hooks(None, self._asyncgen_finalizer_hook)
         asyncio._set_running_loop(self)
         try:
-            yield
+            with refusing(effects), own_finalizers(self.finalizers):
+                yield
         finally:
             asyncio._set_running_loop(outer_loop)
             sys.set_asyncgen_hooks(*hooks)
@@ -198,7 +202,7 @@ class Loop(SelectorLoop):  # type: ignore[misc]
         if "exception" in context and not is_finalizer and asyncio._get_running_loop() is self:
             self.errors.append(context["exception"])
 
-    # ---- names, and what is refused --------------------------------------------------------------
+    # ---- names -----------------------------------------------------------------------------------
 
     async def getaddrinfo(
         self,
@@ -216,10 +220,3 @@ class Loop(SelectorLoop):  # type: ignore[misc]
 
     async def _ensure_resolved(self, address: Any, *, loop: object, **options: int) -> Any:
         return await self.getaddrinfo(*address[:2], **options)
-
-    def refuse(self, *arguments: object, **options: object) -> NoReturn:
-        reason = "uses a thread, a subprocess, a pipe or TLS, which a Program cannot"
-        handler_effects("refuse").refuse(reason)
-
-    run_in_executor = subprocess_exec = subprocess_shell = _make_ssl_transport = refuse
-    connect_read_pipe = connect_write_pipe = refuse

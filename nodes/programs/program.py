@@ -18,8 +18,11 @@ from roamcheck.nodes.handlers import HANDLERS, MAY_BRANCH, has_method
 
 from .clock import EPOCH, NEVER, Clock, StaleReading
 from .discarded import COPIES
+from .environment import ENVIRONMENT
+from .guards import ProgramGuards
 from .loop import Loop
 from .readers import READERS
+from .refusals import REFUSED_FUNCTIONS
 from .settings import changed_setting, setting_errors, settings_of
 
 T = TypeVar("T")
@@ -53,10 +56,11 @@ class Program(Node):
         "time.monotonic": now,
         "time.time": now,
         "time.perf_counter": now,
-        "os.getpid": lambda program: 1,  # or a trace would not replay in another process
     }
     _is_program = True
     _readers = READERS
+    _builtin_stubs = ENVIRONMENT | REFUSED_FUNCTIONS
+    _program_guards = ProgramGuards
 
     def __init_subclass__(cls, **options: Any) -> None:
         """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
@@ -80,7 +84,7 @@ class Program(Node):
             remains.tasks = {}
         self._loop = loop = Loop(self.name, Clock([EPOCH, None, 0, inf, None]))
         loop.kernel.initial_link = 0 if crashed is None else "down"
-        with loop.running():
+        with loop.running(effects):
             result = loop.context.run(run_init)
         for error in setting_errors(self):
             effects.refuse(error)
@@ -132,7 +136,7 @@ class Program(Node):
         loop = self._loop
         effects = handler_effects("step")
         deadline = loop.deadline()
-        with loop.running():
+        with loop.running(effects):
             loop.context.run(apply_input)
             self._iterate(effects, may_pause and effects.event in MAY_BRANCH)
         loop.report_lost_tasks(self)
@@ -149,7 +153,7 @@ class Program(Node):
         """Run the loop until it is idle, or choose to stop earlier so that an input can overlap."""
         loop = self._loop
         for _ in range(MAX_ITERATIONS):
-            if loop.errors or not loop.is_busy():
+            if loop.errors or effects.refusal or not loop.is_busy():
                 break
             if may_pause and self._overlaps and effects.pick(2):
                 self._overlaps -= 1

@@ -1,0 +1,106 @@
+"""What a program learns about its process and its host, the same in every run of the checker.
+
+The standard library gets the real answers: it needs them for its own bookkeeping, and for logs.
+"""
+
+from __future__ import annotations
+
+import os
+import platform
+import sys
+import weakref
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from importlib import metadata
+from itertools import repeat
+from pkgutil import resolve_name
+from typing import Any
+from zlib import crc32
+
+from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.class_node import Node
+
+MAX_PROCESS_ID = 2**22  # as on Linux
+# These read files or ask the system, but only for facts that stay the same during a check.
+INSTALLATION_MODULES = (
+    *("importlib.metadata", "importlib_metadata", "importlib.resources", "importlib.util"),
+    *("pkg_resources", "pkgutil", "platform", "sysconfig", "mimetypes", "zoneinfo", "gettext"),
+)
+REAL_PLATFORM = platform.uname
+
+
+def process_id(node: Node) -> int:
+    """Return a number that depends only on the name. A restart keeps it, as in a container."""
+    return 2 + crc32(node.name.encode()) % (MAX_PROCESS_ID - 2)
+
+
+def host_name(node: Node) -> str:
+    return node.name
+
+
+def system_names(node: Node) -> os.uname_result:
+    system, _, *rest = REAL_SYSTEM
+    return os.uname_result((system, node.name, *rest))
+
+
+def platform_names(node: Node) -> platform.uname_result:
+    real = REAL_PLATFORM()
+    return platform.uname_result(real.system, node.name, real.release, real.version, real.machine)
+
+
+def register_nothing(_node: Node, function: object, /, *_: object, **__: object) -> object:
+    """Stand in for `atexit.register`. A node never exits, and the checker's exit is not its own."""
+    return function
+
+
+def for_programs(name: str, answer: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a stub that leaves the function `name` as it is for the standard library."""
+    original = resolve_name(name)
+
+    def stub(node: Node, /, *arguments: object, **options: object) -> Any:
+        caller = sys._getframe(2)  # behind the stub's dispatcher
+        if top_level(str(caller.f_globals.get("__name__"))) in sys.stdlib_module_names:
+            return original(*arguments, **options)
+        return answer(node, *arguments, **options)
+
+    return stub
+
+
+# Each lookup reads the installed distributions, and each restored copy of a node repeats it.
+cached_version = cache(metadata.version)
+ANSWERS: dict[str, Callable[..., Any]] = {
+    "os.getpid": process_id,
+    "os.getppid": lambda node: 1,
+    "threading.get_ident": process_id,
+    "threading.get_native_id": process_id,
+    "socket.gethostname": host_name,
+    "socket.getfqdn": lambda node, name="": name or node.name,
+    "platform.node": host_name,
+    "platform.uname": platform_names,
+    "importlib.metadata.version": lambda node, distribution_name: cached_version(distribution_name),
+    "atexit.register": register_nothing,
+    "signal.signal": lambda node, number, handler: 0,  # SIG_DFL; the real ones are the checker's
+}
+if hasattr(os, "uname"):
+    REAL_SYSTEM = os.uname()
+    ANSWERS["os.uname"] = system_names
+ENVIRONMENT = {name: for_programs(name, answer) for name, answer in ANSWERS.items()}
+
+
+@contextmanager
+def own_finalizers(registry: dict[Any, Any]) -> Iterator[None]:
+    """Keep the `weakref.finalize` objects that are created meanwhile in a node's own `registry`.
+
+    They are then part of its state. Their callbacks run only in its steps: not when the checker
+    discards a copy of the node, and not at exit.
+    """
+    finalize: Any = weakref.finalize
+    saved = finalize._registry, finalize._index_iter, finalize._registered_with_atexit
+    finalize._registry = registry
+    finalize._index_iter = repeat(0)  # only for the order at exit
+    finalize._registered_with_atexit = True
+    try:
+        yield
+    finally:
+        finalize._registry, finalize._index_iter, finalize._registered_with_atexit = saved

@@ -1,0 +1,190 @@
+"""The guards of a network with programs: the same rules, but all refusals are reported together.
+
+A library may draw random numbers in three places and fill five globals on first use. Each ends the
+check, as for any node. Before the error is shown, a *survey* runs some more steps with the remedies
+that it will suggest, to find the rest. Nothing else that a survey computes is ever used.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
+from types import FrameType
+from typing import Any, TypeVar
+
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.external import uses_files
+from roamcheck.nodes.guards.purity import ALIASES, Guards, skip_frame
+from roamcheck.nodes.guards.stubs import Stubs
+from roamcheck.nodes.guards.watches import Watch
+
+from .environment import INSTALLATION_MODULES
+from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, find_caller, refuse, stop
+from .remedies import SUGGESTED_STUBS, Obstacle, report, suggested_stub
+
+T = TypeVar("T")
+SOCKET_CLASS = socket.socket
+# The advice, by function, as the profile hook names it.
+FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
+WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they block
+RANDOM_MODULES = ("random", "secrets", "uuid")
+
+
+class ProgramGuards(Guards):
+    """Keeps each obstacle that it has refused, or in a survey has let pass."""
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.declared = self.shared.harmless  # a survey adds to those of `shared`
+        self.obstacles: dict[object, Obstacle] = {}
+        self.missing_stubs: list[tuple[Stubs, str]] = []
+        self.is_surveying = False
+
+    # ---- calls -----------------------------------------------------------------------------------
+
+    def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
+        previous = RUNNING.obstacles
+        RUNNING.obstacles = self.obstacles
+        try:
+            return super().run(function, refuse)
+        finally:
+            RUNNING.obstacles = previous
+
+    def objection(self, frame: FrameType, name: str) -> str | None:
+        """Return why `frame` may not call `name`, or None. A program is stopped instead."""
+        reason = super().objection(frame, name)
+        effects: Any = RUNNING.effects
+        if reason is None or effects is None:
+            return reason
+        if name in FORBIDDEN or name.startswith("socket."):
+            refuse(name, FORBIDDEN.get(name, REAL_SOCKET))
+        caller = find_caller(frame)
+        if caller.function.startswith(WAITING_MODULES):
+            refuse(name, BLOCKING)
+        stubs: Stubs = effects.definition.stubs
+        path = stub_path(frame, name)
+        call = f"calls {caller.function or name}() {caller.place}"
+        if path in stubs.paths:
+            stop(Obstacle(f"{call}, by a reference that no stub replaces: stub its caller"))
+        if path in SUGGESTED_STUBS:
+            self.missing_stubs.append((stubs, path))
+            stop(Obstacle(f"{call}, which is random", class_name=stubs.kind.__name__, stub=path))
+        if uses_files(name):
+            stop(Obstacle(f"{call}: files are not modelled", harmless="open"))
+        if name in ALIASES:
+            stop(Obstacle(f"{call}: all nodes share the environment", harmless=ALIASES[name]))
+        stop(Obstacle(f"{call}, whose result varies: add {path!r} to its stubs"))
+
+    def enter(self, frame: FrameType) -> None:
+        if RUNNING.effects is None:
+            super().enter(frame)
+        elif str(frame.f_globals.get("__name__")).startswith(INSTALLATION_MODULES):
+            skip_frame(frame, lambda: None)
+        elif origin_of(frame.f_globals).is_checked:
+            with leave_program():  # the scan imports the modules that this code may import
+                super().enter(frame)
+        else:
+            super().enter(frame)
+
+    def begin_import(self, name: str) -> Callable[[], None]:
+        """Import a module as if at the top of the model: it outlives this copy of the node."""
+        if RUNNING.effects is None:
+            return super().begin_import(name)
+        outside = leave_program()
+        outside.callback(super().begin_import(name))
+        return outside.close
+
+    # ---- shared state ----------------------------------------------------------------------------
+
+    def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
+        if self.refusal is None and self.admit_changes(watches) and not self.is_surveying:
+            self.refusal = self.report()
+        if self.refusal is not None:
+            raise ModelError(self.refusal)
+
+    def admit_changes(self, watches: Sequence[Watch]) -> bool:
+        """Note each change as an obstacle, and stop watching it. Return whether there was any."""
+        before = len(self.obstacles)
+        while change := self.shared.first_change(watches):
+            path, difference = change
+            text = f"{path} changes during the check: {difference}"
+            if module_origin(top_level(path)) is not Origin.LIBRARY:
+                text += "; all nodes share it, so keep state in self"
+            self.obstacles[path] = Obstacle(text, harmless=path)
+            self.shared.harmless += (path,)
+            watches = [*self.shared.scan.watches]
+        return len(self.obstacles) > before
+
+    def warnings(self) -> Iterator[str]:
+        """Leave out what a program cannot hide.
+
+        It is refused if it writes to the environment, and its finalizers are part of its state.
+        """
+        from roamcheck.nodes.guards.holes import ENVIRON, FINALIZE  # slow to import
+
+        covered = tuple(template.partition("{")[0] for template in (ENVIRON, FINALIZE))
+        has_only_programs = all(hasattr(kind, "_program_guards") for kind in self.kinds)
+        for text in super().warnings():
+            if not (has_only_programs and text.startswith(covered)):
+                yield text
+
+    # ---- the survey ------------------------------------------------------------------------------
+
+    def needs_survey(self) -> bool:
+        return bool(self.obstacles) and not self.is_surveying
+
+    def should_repeat(self) -> bool:
+        return super().should_repeat() and not self.is_surveying
+
+    def apply_remedies(self) -> bool:
+        """Begin or continue a survey. Return whether a step that was refused may now succeed."""
+        self.is_surveying = True
+        self.refusal = None
+        before = len(self.shared.harmless)
+        self.admit_changes([*self.shared.scan.watches])  # a refused call has not been compared
+        names = [each.harmless for each in self.obstacles.values() if each.harmless]
+        self.shared.harmless = tuple(dict.fromkeys([*self.shared.harmless, *names]))
+        has_changed = bool(self.missing_stubs) or len(self.shared.harmless) > before
+        while self.missing_stubs:
+            stubs, path = self.missing_stubs.pop()
+            stubs.add({path: suggested_stub(path)})
+        return has_changed
+
+    def end_survey(self) -> str:
+        """Return the refusal. It is final, since the memoized reactions rest on the remedies."""
+        self.apply_remedies()
+        self.refusal = self.report()
+        return self.refusal
+
+    def report(self) -> str:
+        return report([*self.obstacles.values()], self.declared)
+
+
+def leave_program() -> ExitStack:
+    """Put the real functions back until the result is closed. What is refused remains so."""
+    effects: Any = RUNNING.effects
+    undo = ExitStack()
+    undo.callback(effects.definition.stubs.__enter__)
+    effects.definition.stubs.__exit__()
+    undo.callback(setattr, socket, "socket", socket.socket)
+    socket.socket = SOCKET_CLASS  # type: ignore[misc]
+    undo.callback(CURRENT.reset, CURRENT.set(None))
+    return undo
+
+
+def stub_path(frame: FrameType, name: str) -> str:
+    """Return the function to replace, so that `frame` no longer calls the C function `name`."""
+    is_system_random = name == "os.urandom" and frame.f_globals.get("__name__") == "random"
+    path = "random._urandom" if is_system_random else name
+    while origin_of(frame.f_globals) is Origin.STANDARD and frame.f_back:
+        module = frame.f_globals["__name__"]
+        public = f"{module}.{frame.f_code.co_name}"
+        # The functions of `random` are methods of one generator, which stubs tell from others.
+        is_other_generator = module == "random" and is_system_random
+        if module in RANDOM_MODULES and public in SUGGESTED_STUBS and not is_other_generator:
+            path = path if name == "random.Random" else public
+        frame = frame.f_back
+    return path

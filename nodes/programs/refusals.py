@@ -1,0 +1,231 @@
+"""Refuse what would take a program out of its virtual world, before it happens.
+
+There are three barriers, because no single one sees everything:
+
+* `RefusingLoop` overrides the methods of the loop that need a thread, a process, a pipe or TLS.
+* `REFUSED_FUNCTIONS` are stubs for functions that block, or start another loop.
+* An audit hook sees each real socket, thread and process, under whatever name it is reached, and
+  even if C code asks for it. Python cannot remove such a hook. So it is added only when a program
+  first runs, and does nothing outside `refusing`.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache, partial
+from pkgutil import resolve_name
+from types import CoroutineType, FrameType
+from typing import Any, NamedTuple, NoReturn
+
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
+from roamcheck.nodes.class_node import Effects
+
+from .remedies import Obstacle
+
+THREAD = "threads and executors are not modelled; call the function directly, or stub it"
+PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"
+PIPE = "pipes and Unix sockets are not modelled; use TCP, or stub the call"
+TLS = "TLS is not modelled; turn it off for the check"
+BLOCKING = "it blocks the event loop; await its counterpart in asyncio"
+OTHER_LOOP = "a Program already runs in an event loop; await the coroutine"
+REAL_SOCKET = "a Program cannot use a real socket; use asyncio, or socket.socket() under that name"
+RESOLVER = "it blocks on the real network; use asyncio.open_connection or loop.getaddrinfo"
+
+# By audit event: the function that raises it, and the advice.
+EVENTS = {
+    "socket.__new__": ("socket.socket", REAL_SOCKET),
+    **{
+        f"socket.{name}": (f"socket.{name}", REAL_SOCKET)
+        for name in ("bind", "connect", "sendmsg", "sendto")
+    },
+    **{
+        f"socket.{name}": (f"socket.{name}", RESOLVER)
+        for name in ("getaddrinfo", "gethostbyaddr", "gethostbyname", "getnameinfo")
+    },
+    **{
+        f"_thread.{name}": (f"_thread.{name}", THREAD)
+        for name in ("start_new_thread", "start_joinable_thread")
+    },
+    **{
+        name: (name, PROCESS)
+        for name in ("os.exec", "os.fork", "os.forkpty", "os.posix_spawn", "os.spawn", "os.system")
+    },
+    "subprocess.Popen": ("subprocess.Popen", PROCESS),
+    "builtins.input": ("input", BLOCKING),
+}
+FUNCTIONS = {
+    **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
+    **dict.fromkeys(("os.pipe", "socket.socketpair"), PIPE),
+    **dict.fromkeys(("ssl.SSLContext.wrap_bio", "ssl.SSLContext.wrap_socket"), TLS),
+    # An executor that has an idle thread starts none.
+    "concurrent.futures.ThreadPoolExecutor.submit": THREAD,
+    "concurrent.futures.ProcessPoolExecutor.submit": PROCESS,
+    "asyncio.run": OTHER_LOOP,
+    "asyncio.Runner.run": OTHER_LOOP,
+    "asyncio.new_event_loop": OTHER_LOOP,
+    "asyncio.events.new_event_loop": OTHER_LOOP,
+}
+# These open a pipe first, which is not what the user needs to hear.
+PROCESS_MODULES = ("subprocess", "multiprocessing", "concurrent.futures.process")
+
+
+class Refused(BaseException):
+    """Unwinds a task. A loop that retries after `except Exception` would never end otherwise."""
+
+
+class Running(threading.local):
+    is_refusing = False
+    effects: Effects | None = None  # of the program that this thread runs
+    obstacles: dict[object, Obstacle] | None = None  # where a guarded run collects its refusals
+
+
+RUNNING = Running()
+
+
+@contextmanager
+def refusing(effects: Effects | None) -> Iterator[None]:
+    """Run a program's code. A refusal stays in `effects`, whatever the program catches.
+
+    The finalizers of discarded copies have no effects, and are only stopped.
+    """
+    install_audit_hook()
+    previous = RUNNING.is_refusing, RUNNING.effects
+    RUNNING.is_refusing = True
+    RUNNING.effects = effects
+    try:
+        yield
+    finally:
+        RUNNING.is_refusing, RUNNING.effects = previous
+
+
+class Caller(NamedTuple):
+    """How the code under test got to the present call."""
+
+    function: str  # of the standard library, that it called; "" if that is the refused one
+    place: str
+
+
+def find_caller(frame: FrameType | None) -> Caller:
+    """Return the nearest line under test and, if that is a library's, the user's behind it."""
+    function = ""
+    places: list[str] = []
+    while frame is not None and frame.f_code.co_qualname != "Handle._run":
+        origin = origin_of(frame.f_globals)
+        if origin is Origin.USER or (origin is Origin.LIBRARY and not places):
+            places.append(location(frame.f_code, frame.f_lineno))
+        if origin is Origin.USER:
+            break
+        if origin is Origin.STANDARD and not places:
+            function = public_name(frame)
+        frame = frame.f_back
+    return Caller(function, f"at {', from '.join(places)}" if places else "in a task or callback")
+
+
+def public_name(frame: FrameType) -> str:
+    """Return the name of a standard function as users write it, such as "asyncio.to_thread"."""
+    module = str(frame.f_globals["__name__"])
+    name = frame.f_code.co_qualname.removesuffix(".__init__")
+    owner, _, method = name.partition(".")
+    if owner.endswith("EventLoop") and method:
+        return f"loop.{method}"
+    package = module.rpartition(".")[0]
+    return f"{package if hasattr(sys.modules.get(package), owner) else module}.{name}"
+
+
+def refuse(name: str, advice: str) -> NoReturn:
+    """Refuse the running program's call of the function `name`."""
+    caller = find_caller(sys._getframe(1))
+    if caller.function.startswith(PROCESS_MODULES) or "ProcessPool" in caller.function:
+        advice = PROCESS
+    stop(Obstacle(f"calls {caller.function or name}() {caller.place}: {advice}"))
+
+
+def stop(obstacle: Obstacle) -> NoReturn:
+    """Record an obstacle, whose text lacks the node's name, and unwind the running task."""
+    if (effects := RUNNING.effects) is not None:
+        effects.refusal = effects.refusal or obstacle.text
+        if RUNNING.obstacles is not None:
+            # The nodes of one class need one remedy, so only the first is named.
+            named = obstacle._replace(text=f"{effects.name} {obstacle.text}")
+            RUNNING.obstacles.setdefault(obstacle, named)
+    raise Refused(obstacle.text)
+
+
+def is_forbidden() -> bool:
+    """Return whether a program is running, and not just asking `platform` about the machine."""
+    if not RUNNING.is_refusing:
+        return False
+    return top_level(find_caller(sys._getframe(1)).function) != "platform"
+
+
+def on_audit_event(name: str, advice: str, _: object) -> None:
+    if is_forbidden():
+        refuse(name, advice)
+
+
+@cache
+def install_audit_hook() -> None:
+    # Each call of `id` is an event too, so the hook must be cheap. This one is
+    # `getattr(listener, event, arguments)`, which runs Python code only for the events above.
+    listeners = {event: property(partial(on_audit_event, *rule)) for event, rule in EVENTS.items()}
+    sys.addaudithook(partial(getattr, type("Listener", (), listeners)()))
+
+
+def refusing_stub(name: str, advice: str) -> Callable[..., Any]:
+    original = resolve_name(name)
+
+    def stub(_node: object, /, *arguments: object, **options: object) -> Any:
+        if not is_forbidden():
+            return original(*arguments, **options)
+        close_coroutines(arguments)
+        refuse(name, advice)
+
+    return stub
+
+
+def close_coroutines(arguments: tuple[object, ...]) -> None:
+    """Avoid the warning that the argument of a refused call was never awaited."""
+    for argument in arguments:
+        if isinstance(argument, CoroutineType):
+            argument.close()
+
+
+REFUSED_FUNCTIONS = {name: refusing_stub(name, advice) for name, advice in FUNCTIONS.items()}
+
+
+def refusing_method(name: str, advice: str) -> Any:
+    def method(_loop: object, /, *arguments: object, **_: object) -> NoReturn:
+        close_coroutines(arguments)
+        refuse(f"loop.{name}", advice)
+
+    return method
+
+
+class RefusingLoop:
+    """The methods of an event loop that a program may not call. List it before the loop's base."""
+
+    run_in_executor = refusing_method("run_in_executor", THREAD)
+    subprocess_exec = refusing_method("subprocess_exec", PROCESS)
+    subprocess_shell = refusing_method("subprocess_shell", PROCESS)
+    connect_read_pipe = refusing_method("connect_read_pipe", PIPE)
+    connect_write_pipe = refusing_method("connect_write_pipe", PIPE)
+    create_unix_connection = refusing_method("create_unix_connection", PIPE)
+    create_unix_server = refusing_method("create_unix_server", PIPE)
+    run_forever = refusing_method("run_forever", OTHER_LOOP)
+    run_until_complete = refusing_method("run_until_complete", OTHER_LOOP)
+    start_tls = refusing_method("start_tls", TLS)
+    _make_ssl_transport = refusing_method("connect_accepted_socket", TLS)
+
+    # The transport is made only once a peer answers, and a server's has no calling line by then.
+    def create_connection(self, *arguments: Any, **options: Any) -> Any:
+        if options.get("ssl"):
+            refuse("loop.create_connection", TLS)
+        return super().create_connection(*arguments, **options)  # type: ignore[misc]
+
+    def create_server(self, *arguments: Any, **options: Any) -> Any:
+        if options.get("ssl"):
+            refuse("loop.create_server", TLS)
+        return super().create_server(*arguments, **options)  # type: ignore[misc]

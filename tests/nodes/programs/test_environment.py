@@ -1,0 +1,79 @@
+"""What a program learns about its process needs no stub, and is the same in every process."""
+
+import sys
+
+import pytest
+
+from support.one_program import OneProgram
+
+LIBRARY = """
+import socket
+from os import getpid
+from time import monotonic
+
+IMPORTER = getpid()
+
+class Derived(socket.socket): pass
+
+def facts(): return getpid(), monotonic()
+"""
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "socket.gethostname() == socket.getfqdn() == platform.node() == 'subject'",
+        "platform.uname().node == os.uname().nodename == 'subject'",
+        "os.getpid() == threading.get_ident() > os.getppid()",
+        "platform.platform() and platform.python_version() and platform.processor() is not None",
+        "metadata.version('pytest') == metadata.distribution('pytest').version",
+        "os.environ.get('NO_SUCH_VARIABLE') is os.getenv('NO_SUCH_VARIABLE')",
+        "atexit.register(sys.exit, 1) is sys.exit",
+    ],
+)
+def test_a_common_dependency_needs_no_stub(condition, tmp_path):
+    body = f"self.result = bool({condition})"
+    result = OneProgram(body, "subject.result", "from importlib import metadata").check(tmp_path)
+    assert result.ok
+    assert not result.warnings
+
+
+def test_a_module_is_imported_lazily_as_if_at_the_top(tmp_path, monkeypatch):
+    (tmp_path / "lazy_library.py").write_text(LIBRARY)
+    monkeypatch.syspath_prepend(tmp_path)
+    body = """
+        library = __import__("_".join(["lazy", "library"]))
+        assert library.facts() == (os.getpid(), time.monotonic())
+        assert library.IMPORTER != os.getpid()
+        self.result = issubclass(library.Derived, _socket.socket)
+    """
+    try:
+        assert OneProgram(body, "subject.result").check(tmp_path).ok
+    finally:
+        sys.modules.pop("lazy_library", None)
+
+
+def test_a_finalizer_runs_in_its_own_node_only(tmp_path):
+    body = """
+        self.result = []
+        self.kept, dropped = Resource(), Resource()
+        weakref.finalize(self.kept, self.result.append, "discarded")
+        weakref.finalize(dropped, self.result.append, "dropped")
+        await asyncio.sleep(1)
+        del dropped
+    """
+    program = OneProgram(body, "subject.result == ['dropped']", "class Resource: pass")
+    result = program.check(tmp_path)
+    assert result.ok
+    assert not result.warnings
+
+
+def test_a_detached_finalizer_is_another_state(tmp_path):
+    body = """
+        self.kept = Resource()
+        finalizer = weakref.finalize(self.kept, int)
+        self.choose([False, True]) and finalizer.detach()
+        await asyncio.sleep(1)
+        self.result = finalizer.alive
+    """
+    assert not OneProgram(body, "subject.result", "class Resource: pass").check(tmp_path).ok

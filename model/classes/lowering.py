@@ -238,7 +238,13 @@ class Lowering:
             yield sample_warning(table.sampled)
 
     def cost_notes(self) -> Iterator[str]:
-        """Yield a hint for each node whose local states are mostly reorderings of one another."""
+        """Yield a hint for each node that has more local states than it may need."""
+        for name, kind in sorted(self.nodes.table.by_history.items()):
+            yield (
+                f"{name} is compared by its history of inputs while it holds a"
+                f" {kind.replace(':', '.')}, whose state cannot be read; that hides no violation,"
+                " but the search ends only if the program does"
+            )
         # Both counts are by node. A snapshot covers the states that differ only in dict order.
         snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
         for name, states in Counter(s.name for s in self.merger.by_state.values()).items():

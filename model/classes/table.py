@@ -5,6 +5,11 @@ The table outlives the rebuilds of a model, so a handler runs once per local sta
 A state is normally restored by thawing its form. That is impossible if it holds a generator, or if
 `ignore` has left attributes out. So each state also remembers one call that led to it, and is then
 restored by repeating the calls since its nearest thawable ancestor.
+
+A program may hold an object that cannot even be read, such as a C parser. Such a state is *compared
+by history*: it also has the digest of the state before it, and the call between them. Handlers are
+repeatable, so these determine what is hidden. The rule looks only at the state itself, so it needs
+no restart, and states merge again once the object is gone.
 """
 
 from __future__ import annotations
@@ -46,6 +51,17 @@ class Derivation(NamedTuple):
     call: HandlerCall
     script: Script
 
+    def digest(self, unordered: bool = False) -> str:
+        """Return what identifies the resulting state, whatever that holds."""
+        before = self.previous
+        start = before and (before.unordered_digest if unordered else before.digest)
+        # A script may omit the final choices that take the first option.
+        picks = [*self.script]
+        while picks and not picks[-1]:
+            picks.pop()
+        arguments = canonical(self.call.arguments)
+        return digest((start, self.call.event, arguments, self.call.connection, *picks))
+
 
 class LocalState:
     """A node's attributes and running timers, including the order of its dicts.
@@ -76,6 +92,7 @@ class LocalState:
         self.is_thawable = frozen.is_thawable and not definition.kind.ignore
         self.has_sets = frozen.has_sets
         self.unretrieved: str | None = None  # as in `Snapshot`
+        self.unreadable = frozen.unreadable  # if there is one, the state is compared by history
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
         self.reactions: dict[str, tuple[Any, ...]] = {}  # by `call_key`
 
@@ -162,6 +179,7 @@ class LocalStateTable:
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
+        self.by_history: dict[str, str] = {}  # by node, the first unreadable class that it held
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
@@ -314,6 +332,12 @@ class LocalStateTable:
         origin = canonical(definition.arguments) if self.may_restart else ""
         # Beside the attributes (`form`), these are what tells two states apart.
         context = repr((definition.name, timers, origin))
+        unordered_context = context
+        if frozen.unreadable:
+            assert derivation is not None  # only symmetry and Spark have none; they refuse programs
+            self.by_history.setdefault(definition.name, frozen.unreadable)
+            context += derivation.digest()
+            unordered_context += derivation.digest(unordered=True)
         key = frozen.form, context
         state = self.states.get(key)
         if state is None:
@@ -322,7 +346,7 @@ class LocalStateTable:
                 state.unretrieved = place_of(error)
             if self.may_merge:
                 unordered = freeze_node(definition, node, unordered=True)
-                state.unordered_digest = digest((unordered.form, state.context))
+                state.unordered_digest = digest((unordered.form, unordered_context))
             self.states[key] = state
         return state
 
@@ -353,11 +377,18 @@ def freeze_node(
 ) -> Frozen:
     """Freeze a node. Raises ModelError, with the attribute path, for unsupported state.
 
-    `call` is the handler to name in that error. With `unordered`, dict order is left out.
+    `call` is the handler to name in that error. With `unordered`, dict order is left out. A
+    program's unreadable objects are left out too, and the caller must allow for that.
     """
-    ignore = definition.kind.ignore
+    kind = definition.kind
     try:
-        return freeze(node, definition.references, unordered=unordered, ignore=ignore)
+        return freeze(
+            node,
+            definition.references,
+            unordered=unordered,
+            ignore=kind.ignore,
+            lenient=kind._is_program,
+        )
     except UnsupportedState as error:
         hint = (
             "remove the key before changing it"

@@ -131,6 +131,8 @@ class Views(ObjectLayer):
         if not isinstance(before, MergedSnapshot):
             return super().has_changed(before, after)
         old, new = before.variants[0], after.variants[0]
+        if old.unreadable or new.unreadable:  # what is hidden may have changed
+            return before.digest != after.digest
         if not before.is_merged or old.kind is not new.kind:
             return (old.kind, old.form) != (new.kind, new.form)
         if self.unordered_form(old) != self.unordered_form(new):
@@ -173,6 +175,8 @@ class Views(ObjectLayer):
         if all(type(value) in PLAIN for _, value in parts):
             return Projection((state.kind, *map(encode_tuple, parts)), has_order=False)
         frozen = freeze_node(state.definition, parts)
+        if frozen.unreadable:
+            return Projection(state, state.has_order)
         key = self.keys.setdefault((state.kind, frozen.form), len(self.keys))
         return Projection(key, frozen.has_order)
 

@@ -22,6 +22,7 @@ class Frozen(NamedTuple):
     has_order: bool  # another exact form may have the same unordered form
     has_sets: bool
     holds_node: bool
+    unreadable: str = ""  # the class name of the first object that a lenient form has left out
 
 
 def freeze(
@@ -51,4 +52,11 @@ def freeze(
             is_thawable = form_of_copy == form
         except UnsupportedState:
             is_thawable = False
-    return Frozen(form, is_thawable, freezer.has_order, freezer.has_sets, freezer.holds_node)
+    return Frozen(
+        form=form,
+        is_thawable=is_thawable,
+        has_order=freezer.has_order,
+        has_sets=freezer.has_sets,
+        holds_node=freezer.holds_node,
+        unreadable=freezer.unreadable[0][0][1] if freezer.unreadable else "",
+    )

@@ -32,6 +32,8 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
     if net.latency is None and has_timeouts(net):
         early = at_most(net.early_timeouts, "early timeout", "early timeouts")
         yield early if net.early_timeouts else "peer timers never fire early"
+    if any(blueprint.kind._is_program for blueprint in net.blueprints()):
+        yield "one iteration order of each set in a program"
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
 

@@ -299,7 +299,12 @@ class LocalStateTable:
         if len(sends) > 1 and not observes_sends(definition, type(node)):
             sends = FIFO.normalize(sends, across_receivers=True)
         timers = tuple(sorted(effects.timers.items()))
-        after = self.intern(definition, node, timers, derivation)
+        hashes = definition.references.hashes
+        known = hashes and len(hashes.twins)
+        frozen = freeze_node(definition, node, call)
+        if hashes and len(hashes.twins) != known:  # this copy has a set in the order of addresses
+            return self.run(definition, derivation, is_guarded, runner)
+        after = self.intern(definition, node, timers, derivation, frozen)
         if (definition.name, after.kind) not in self.validated:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
@@ -321,13 +326,14 @@ class LocalStateTable:
         node: Node,
         timers: Timers,
         derivation: Derivation | None,
+        frozen: Frozen | None = None,
     ) -> LocalState:
         """Return the state that a live node is in. Raises ModelError if it cannot be frozen.
 
         `derivation` is the call that led there, which a new state keeps so that it can be
         reproduced.
         """
-        frozen = freeze_node(definition, node, derivation and derivation.call)
+        frozen = frozen or freeze_node(definition, node)
         # A restart runs __init__ again, so its arguments then affect the node's future.
         origin = canonical(definition.arguments) if self.may_restart else ""
         # Beside the attributes (`form`), these are what tells two states apart.

@@ -17,7 +17,14 @@ from contextvars import ContextVar
 from enum import IntEnum
 from functools import cached_property, partial
 from operator import is_
-from types import CellType, GeneratorType, MappingProxyType, MemberDescriptorType, ModuleType
+from types import (
+    CellType,
+    FunctionType,
+    GeneratorType,
+    MappingProxyType,
+    MemberDescriptorType,
+    ModuleType,
+)
 from typing import Any, TypeAlias
 
 from roamcheck import native
@@ -70,6 +77,11 @@ def is_same(old: Any, new: Any) -> bool:
     if type(old) is tuple:
         return len(old) == len(new) and all(map(is_same, old, new))
     return type(old) in ATOMS and bool(old == new)
+
+
+def is_stand_in(value: object) -> bool:
+    """Return whether a method is one that the checker puts into a class during a program's step."""
+    return type(value) is FunctionType and value.__module__ == "roamcheck.nodes.programs.hashes"
 
 
 def format_change(*values: object) -> str:
@@ -200,6 +212,8 @@ class AttributeWatch(Watch):
         for name in before | after:
             old, new = before.get(name, UNSET), after.get(name, UNSET)
             if name in INTERPRETER_CACHES or is_same(old, new):
+                continue
+            if is_stand_in(old):
                 continue
             # Binding a module on first use is not a change of state.
             is_lazy_import = isinstance(new, ModuleType) and (old is None or old is UNSET)

@@ -20,6 +20,7 @@ from .clock import EPOCH, NEVER, Clock, StaleReading
 from .discarded import COPIES
 from .environment import ENVIRONMENT
 from .guards import ProgramGuards
+from .hashes import ConstantHashes, all_tasks
 from .loop import Loop
 from .readers import READERS
 from .refusals import REFUSED_FUNCTIONS
@@ -59,7 +60,8 @@ class Program(Node):
     }
     _is_program = True
     _readers = READERS
-    _builtin_stubs = ENVIRONMENT | REFUSED_FUNCTIONS
+    _hashes = ConstantHashes
+    _builtin_stubs = ENVIRONMENT | REFUSED_FUNCTIONS | {"asyncio.all_tasks": all_tasks}
     _program_guards = ProgramGuards
 
     def __init_subclass__(cls, **options: Any) -> None:
@@ -84,7 +86,7 @@ class Program(Node):
             remains.tasks = {}
         self._loop = loop = Loop(self.name, Clock([EPOCH, None, 0, inf, None]))
         loop.kernel.initial_link = 0 if crashed is None else "down"
-        with loop.running(effects):
+        with loop.running(effects), effects.references.hashes.applied(loop):
             result = loop.context.run(run_init)
         for error in setting_errors(self):
             effects.refuse(error)
@@ -136,7 +138,7 @@ class Program(Node):
         loop = self._loop
         effects = handler_effects("step")
         deadline = loop.deadline()
-        with loop.running(effects):
+        with loop.running(effects), effects.references.hashes.applied(loop):
             loop.context.run(apply_input)
             self._iterate(effects, may_pause and effects.event in MAY_BRANCH)
         loop.report_lost_tasks(self)

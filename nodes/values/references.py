@@ -14,14 +14,14 @@ from __future__ import annotations
 import logging
 import sys
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from enum import Enum, Flag
 from functools import _lru_cache_wrapper
 from importlib import import_module
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
-from typing import Any
+from typing import Any, Protocol
 
 from roamcheck.nodes.analysis.definitions import reachable
 from roamcheck.nodes.analysis.origins import (
@@ -51,6 +51,16 @@ class FunctionCode:
     namespace: dict[str, Any]
 
 
+class Hashes(Protocol):
+    """Keeps the order of sets equal in all copies of a node. A node class names it in `_hashes`."""
+
+    twins: dict[type, type]  # grows when a set shows another class whose hash must be replaced
+
+    def has_fixed_order(self, members: Sequence[Any]) -> bool: ...
+
+    def applied(self, loop: object) -> AbstractContextManager[None]: ...
+
+
 class References:
     """Gives code and constants names that are the same in every process.
 
@@ -66,6 +76,7 @@ class References:
         self.constants: dict[int, Term] = {}  # of data, by address
         self.classes: dict[type, tuple[ClassLayout, str]] = {}  # the results of `describe`
         self.readers: dict[type, Reader] = {}  # those of the node classes among the roots
+        self.hashes: Hashes | None = None  # likewise
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
@@ -183,8 +194,6 @@ class References:
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if isinstance(item, (*DEFINITIONS, ModuleType))]
         for item in items:
-            if isinstance(item, type) and issubclass(item, Node):
-                self.readers.update(getattr(item, "_readers", {}))
             is_own = is_user_code(item)
             # A class that was created dynamically claims to belong to one of these modules.
             if is_own and module_name(item) not in ("types", "abc", "None"):
@@ -198,6 +207,13 @@ class References:
             if isinstance(item, FunctionType) and item.__globals__.get("__name__") in self._aliases:
                 self._namespaces[id(item.__globals__)] = item.__globals__
                 self._add_code("", item.__code__, item.__globals__)
+        for item in items:
+            if isinstance(item, type) and issubclass(item, Node) and item._is_program:
+                self._add_hooks(item)
+
+    def _add_hooks(self, program: Any) -> None:
+        self.readers.update(program._readers)
+        self.hashes = self.hashes or program._hashes(self)
 
     def _enum_term(self, member: Enum) -> Term:
         """Return a member's term: by name, or by value for flags. None if neither identifies it."""

@@ -243,6 +243,11 @@ class Freezer:
         if style == SET:
             self.has_sets = True
             members = parts
+            # The order of a program's set is part of its state, like that of a dict.
+            if (hashes := self.references.hashes) and hashes.has_fixed_order(members):
+                self.has_order |= len(members) > 1
+                if not self.options.unordered:
+                    return self.terms(members)
             parts = [members[n] for n in self.order(members)] if members[1:] else members
             if len(parts) < len(members):  # nested beyond MAX_KEY_NESTING
                 return (len(members),)

@@ -7,16 +7,11 @@ import weakref
 
 import pytest
 
-from roamcheck import Node
-from roamcheck.nodes.programs.readers import READERS
+from roamcheck import Program
 from roamcheck.nodes.values.freezing import UnsupportedState, freeze
 from roamcheck.nodes.values.references import References
 
 VARIABLE = contextvars.ContextVar("variable")
-
-
-class Reading(Node):
-    _readers = READERS
 
 
 class Target:
@@ -125,7 +120,7 @@ CASES = [result, attribute, callbacks, variable, name, cancellations, cancel_mes
 
 @pytest.mark.parametrize("case", [*CASES, token, generator, weak, proxy, weak_containers])
 def test_forms_differ_only_if_the_states_do(case):
-    references = References([Reading])
+    references = References([Program])
 
     async def form(number):
         return freeze(await case(number), references, ignore=["_loop"]).form

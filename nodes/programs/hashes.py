@@ -1,0 +1,167 @@
+"""Makes a set of writers, protocols or other objects iterate alike in every copy of a program.
+
+Such an object is hashed by its address, which differs from copy to copy. So those that a program
+creates get the hash 0 instead. Their order then depends only on how the set was built, and is part
+of the state. Only that one order is explored, which the verdict says.
+
+A constant hash is as valid as any other, provided that an object keeps it for life, also where a
+property looks it up. Yet no class may stay patched. So during a step the class is patched, and
+between steps each object belongs to a *twin*: a subclass that adds nothing but the hash.
+
+Patching costs time in every step, so it is limited to the classes that the freezer has met in a
+set. The step that led there is then run again. Tasks and futures have such a hash anyway.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import weakref
+from abc import ABCMeta
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+from roamcheck.nodes.values.forms import ATOMS
+from roamcheck.nodes.values.references import References
+
+IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
+UNSET = object()
+Objects = dict[int, "weakref.ref[Any]"]  # by address
+unordered_tasks = asyncio.all_tasks
+set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
+
+
+class ConstantHashes:
+    """The classes of one network whose instances get a constant hash."""
+
+    def __init__(self, references: References) -> None:
+        self.references = references
+        self.twins: dict[type, type] = {}
+        self.originals: dict[type, type] = {}  # by twin
+        self.patches: list[tuple[type, str, object, object]] = []  # class, name, old, new
+        self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
+        self.current: Objects = {}  # those that the running loop has created
+        self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
+
+    def has_fixed_order(self, members: Sequence[Any]) -> bool:
+        """Return whether a set iterates alike in every copy and process. Learns its classes."""
+        for part in hashed_parts(members):
+            if type(part) not in self.twins and self.is_own(part) and self.can_patch(type(part)):
+                self.add(type(part))
+        return all(type(member) not in ATOMS and hash(member) == 0 for member in members)
+
+    def is_own(self, value: object) -> bool:
+        """Return whether each copy has an object of its own, unlike a constant or a class."""
+        return id(value) not in self.references.constants and not isinstance(value, type)
+
+    def can_patch(self, kind: Any) -> bool:
+        if kind.__hash__ is not object.__hash__ or kind.__flags__ & IMMUTABLE_TYPE:
+            return False
+        layout, name = self.references.describe(kind)
+        # A class that a step has defined is another one in each copy.
+        return not (layout.is_program or layout.is_node or name in self.references.local_names)
+
+    def add(self, kind: type) -> None:
+        twin = self.twins[kind] = twin_of(kind)
+        self.originals[twin] = kind
+        self.references.classes[twin] = self.references.describe(kind)
+        for name, method in self.stand_ins(kind):
+            self.patches.append((kind, name, vars(kind).get(name, UNSET), method))
+
+    def stand_ins(self, kind: Any) -> Iterator[tuple[str, Callable[..., Any]]]:
+        """Yield the methods that a class has during a step. Other instances notice nothing."""
+        own = dict(vars(kind))
+
+        def original(instance: Any, name: str) -> Any:
+            if name in own:
+                return own[name].__get__(instance, kind)
+            return getattr(super(kind, instance), name)
+
+        def initialize(instance: Any, /, *arguments: Any, **options: Any) -> None:
+            if type(instance) is kind and self.is_own(instance):
+                try:
+                    self.current[id(instance)] = weakref.ref(instance)
+                except TypeError:  # it has `__slots__`, so it cannot be found again
+                    set_class(instance, self.twins[kind])
+            method = original(instance, "__init__")
+            # `object.__init__` would now refuse the arguments that were meant for `__new__`.
+            if getattr(method, "__objclass__", None) is not object:
+                method(*arguments, **options)
+
+        def constant_hash(instance: object) -> Any:
+            reference = self.current.get(id(instance))
+            if reference is not None and reference() is instance:
+                return 0
+            return original(instance, "__hash__")()
+
+        yield "__init__", initialize
+        yield "__hash__", constant_hash
+
+    @contextmanager
+    def applied(self, loop: object) -> Iterator[None]:
+        """Patch the classes for one step of a loop."""
+        patches = [*self.patches]
+        created = self.current = self.created.setdefault(loop, {})
+        for kind, name, _, method in patches:
+            type.__setattr__(kind, name, method)
+        try:
+            reassign(created, self.originals)
+            yield
+        finally:
+            reassign(created, self.twins)
+            self.current = {}
+            for kind, name, old, _ in patches:
+                if old is UNSET:
+                    type.__delattr__(kind, name)
+                else:
+                    type.__setattr__(kind, name, old)
+
+
+def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:
+    """Replace `asyncio.all_tasks`, which builds its result in the order of addresses."""
+    tasks = {task for task in program._loop.unfinished_tasks().values() if not task.done()}
+    tasks.update(unordered_tasks(loop))  # those that were made without `create_task`
+    return tasks
+
+
+def reassign(objects: Objects, classes: dict[type, type]) -> None:
+    """Give each object the class that corresponds to its own, and forget those that are gone."""
+    for address, reference in [*objects.items()]:
+        if (instance := reference()) is None:
+            del objects[address]
+        elif (kind := classes.get(type(instance))) is not None:
+            set_class(instance, kind)
+
+
+def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
+    """Yield the objects from whose hashes those of a set's members are computed."""
+    for member in members:
+        kind = type(member)
+        if issubclass(kind, weakref.ref):
+            yield from hashed_parts([weakref.ref.__call__(member)])
+        elif issubclass(kind, tuple):
+            yield from hashed_parts(tuple.__iter__(member))
+        elif kind not in ATOMS:
+            yield member
+
+
+def twin_of(kind: Any) -> type:
+    """Return a subclass with a constant hash, without running the class's own hooks."""
+    namespace = {
+        "__slots__": (),
+        "__hash__": lambda _: 0,
+        "__class__": property(lambda _: kind),
+        "__module__": kind.__module__,
+        "__qualname__": kind.__qualname__,
+    }
+    hook = vars(kind).get("__init_subclass__")
+    type.__setattr__(kind, "__init_subclass__", classmethod(lambda _: None))
+    try:
+        create: Any = ABCMeta.__new__ if isinstance(kind, ABCMeta) else type.__new__
+        twin: type = create(type(kind), kind.__name__, (kind,), namespace)
+        return twin
+    finally:
+        if hook is None:
+            type.__delattr__(kind, "__init_subclass__")
+        else:
+            type.__setattr__(kind, "__init_subclass__", hook)

@@ -4,7 +4,8 @@ The table outlives the rebuilds of a model, so a handler runs once per local sta
 
 A state is normally restored by thawing its form. That is impossible if it holds a generator, or if
 `ignore` has left attributes out. So each state also remembers one call that led to it, and is then
-restored by repeating the calls since its nearest thawable ancestor.
+restored by repeating the calls since its nearest thawable ancestor. No state of a program can be
+thawed, so the object that a step has just produced is kept as a *spare*, for a later step to use.
 
 A program may hold an object that cannot even be read, such as a C parser. Such a state is *compared
 by history*: it also has the digest of the state before it, and the call between them. Handlers are
@@ -15,6 +16,7 @@ no restart, and states merge again once the object is gone.
 from __future__ import annotations
 
 import gc
+from collections import deque
 from collections.abc import Callable, Iterable
 from functools import cached_property, partial
 from typing import Any, NamedTuple
@@ -25,6 +27,7 @@ from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.recording import recorded
 from roamcheck.nodes.sends import FIFO
 from roamcheck.nodes.values.freezing import Form, Frozen, UnsupportedState, digest, freeze
 from roamcheck.nodes.values.hash_tables import CHANGED_KEY
@@ -39,6 +42,7 @@ from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, al
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
 INTERVAL_GROWTH = 16
+MAX_SPARES = 256  # in a table; each is a whole program
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
 )
@@ -61,6 +65,13 @@ class Derivation(NamedTuple):
             picks.pop()
         arguments = canonical(self.call.arguments)
         return digest((start, self.call.event, arguments, self.call.connection, *picks))
+
+
+class Spare(NamedTuple):
+    """A live node that nobody uses, and the number of garbage collections before it was made."""
+
+    node: Node
+    collections: int
 
 
 class LocalState:
@@ -95,6 +106,7 @@ class LocalState:
         self.unreadable = frozen.unreadable  # if there is one, the state is compared by history
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
         self.reactions: dict[str, tuple[Any, ...]] = {}  # by `call_key`
+        self.spares: list[Spare] = []  # each was made by `derivation`
 
     @cached_property
     def digest(self) -> str:
@@ -110,12 +122,15 @@ class LocalState:
         # allows it, collecting the calls to repeat from there.
         history: list[Derivation] = []
         state: LocalState | None = self
+        node: Node | None
         while state is not None:
+            if state.spares and (node := state.take_spare()) is not None:
+                break
             if state.is_thawable:
                 # The scripts in `history` include choices of set order, which must occur again.
                 sets = CHOICE_SETS if chooses_set_order or history else {}
                 try:
-                    node: Node = thaw(state.form, self.definition.references, sets)
+                    node = thaw(state.form, self.definition.references, sets)
                     break
                 except UnsupportedState:
                     state.is_thawable = False
@@ -127,10 +142,19 @@ class LocalState:
         for previous, call, script in reversed(history):
             timers = () if previous is None else previous.timers
             try:
-                ScriptedCall(self.definition, node, timers, script).run(call)
+                # Its lines have been recorded already, and to watch them is slow.
+                recorded(None, ScriptedCall(self.definition, node, timers, script).run, call)
             except NodeFailure:
                 raise ModelError(f"{call} {NOT_REPEATABLE}") from None
         return node
+
+    def take_spare(self) -> Node | None:
+        """Return a spare, unless a collection may have run a finalizer that changed it."""
+        node, collections = self.spares.pop()
+        if collections == count_collections():
+            return node
+        is_visible = not self.definition.kind.ignore
+        return node if is_visible and freeze_node(self.definition, node).form == self.form else None
 
     def describe_change(self, node: Node) -> str | None:
         """Return the first difference between a live node and this state, or None."""
@@ -175,6 +199,7 @@ class LocalStateTable:
         self.may_restart = may_restart
         self.may_merge = may_merge
         self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
+        self.spare_owners: deque[LocalState] = deque()  # of the latest spares, oldest first
         self.runs = 0  # of handlers, since the last garbage collection
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
@@ -308,7 +333,15 @@ class LocalStateTable:
         if (definition.name, after.kind) not in self.validated:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
+        if definition.kind._is_program and after.derivation == derivation:
+            self.keep_spare(after, node)
         return effects, Transition(after, sends)
+
+    def keep_spare(self, state: LocalState, node: Node) -> None:
+        state.spares.append(Spare(node, count_collections()))
+        self.spare_owners.append(state)
+        if len(self.spare_owners) > MAX_SPARES:
+            del self.spare_owners.popleft().spares[:1]
 
     def collect_garbage(self) -> None:
         """Free the live nodes that have cycles, since the engines disable the collector.
@@ -355,6 +388,10 @@ class LocalStateTable:
                 state.unordered_digest = digest((unordered.form, unordered_context))
             self.states[key] = state
         return state
+
+
+def count_collections() -> int:
+    return sum(generation["collections"] for generation in gc.get_stats())
 
 
 def observes_sends(definition: NodeDefinition, kind: type[Node]) -> bool:

@@ -58,6 +58,7 @@ class Program(Node):
         "time.time": now,
         "time.perf_counter": now,
     }
+    _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
     _is_program = True
     _readers = READERS
     _hashes = ConstantHashes
@@ -67,7 +68,9 @@ class Program(Node):
     def __init_subclass__(cls, **options: Any) -> None:
         """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
         super().__init_subclass__(**options)
-        tables = [vars(base).get("stubs", {}) for base in reversed(cls.__mro__)]
+        cls._declared_stubs = vars(cls).get("stubs", {})
+        bodies = map(vars, reversed(cls.__mro__))
+        tables = [body.get("_declared_stubs", body.get("stubs", {})) for body in bodies]
         if all(isinstance(table, Mapping) for table in tables):
             cls.stubs = {path: stub for table in tables for path, stub in table.items()}
 

@@ -143,6 +143,22 @@ def test_stubs_add_to_the_inherited_ones():
     assert possible_logs(Second(call), among=[[b"\0", "/", True]])
 
 
+def test_a_stub_is_overridden_in_the_order_of_the_bases():
+    class Base(Program):
+        stubs = {"os.getcwd": min}  # noqa: RUF012
+
+    class Inherits(Base):
+        pass
+
+    class Overrides(Base):
+        stubs = {"os.getcwd": max}  # noqa: RUF012
+
+    class Both(Inherits, Overrides):
+        pass
+
+    assert Both.stubs["os.getcwd"] is max
+
+
 def test_init_runs_on_the_program_s_own_loop():
     class Early(Program):
         def __init__(self):

@@ -204,6 +204,8 @@ class PropertyResult:
             "required": self.required,
             "bounded": self.bounded,
         }
+        if trace is not None and violation and (tasks := trace.waiting_tasks):
+            record["waiting"] = [*tasks]
         if self.failure is not None:
             record["exception"] = str(self.failure)
         if self.excludes_exceptions:

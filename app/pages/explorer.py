@@ -298,7 +298,7 @@ class Explorer:
             # The step number 0 is a placeholder, which is replaced below.
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
             if isinstance(step, TraceStep):  # not a tick that waits for an event that is due
-                step = replace(step, names_before=trace.connection_names(trace.length))
+                step = trace.following(trace.steps[-1] if trace.steps else None, step)
                 # A clock tick is offered twice: once alone, and once repeated until something
                 # changes.
                 for option in (step, *self.longer_wait(step)):

@@ -21,6 +21,7 @@ from roamcheck.checker.traces.wording.fault_text import (
     timer_deadlines,
 )
 from roamcheck.checker.traces.wording.histories import history_slots, note_changes
+from roamcheck.checker.traces.wording.presenter import is_program_timeout
 from roamcheck.checker.traces.wording.readable import readable
 from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.model.history import is_history
@@ -101,12 +102,17 @@ class NetworkPagePresenter(PagePresenter):
         return tuple(map(with_connection, arrows)) if len({*pairs}) < len(pairs) else arrows
 
     def annotate(self, view: TraceView) -> TraceView:
-        """Replace each node's own numbers for its connections by the trace's names."""
+        """Replace each node's own numbers for its connections by the trace's names; add tasks."""
         topologies = []
         for topology, position in zip(view.topologies, view.step_numbers, strict=True):
             names = self.trace.connection_names(position)
             ends = (end._replace(number=names.name(*end[:3])) for end in topology.connections)
             topologies.append(replace(topology, connections=tuple(ends)))
+        for tables, position in zip(view.tables, view.step_numbers, strict=True):
+            for task in self.trace.tasks(position):
+                name = f"task {task['task']}"
+                inside = [f"in {task['inside']}"] if task["inside"] else []
+                tables[task["node"]].append((name, [task["text"], *inside]))
         return replace(view, topologies=tuple(topologies))
 
     def topology(self, state: State) -> Topology:
@@ -182,7 +188,7 @@ def describe_outcome(trace: Trace) -> tuple[str, str]:
     headline = f"Reachable: {name}." if trace.is_witness else f"Violated: {subject.rstrip('.')}."
     detail = "; ".join(values) + "." if values else ""
     detail += "".join(f" Note: {note}." for note in trace.notes)
-    table = [*rest.splitlines(), *trace.call_lines()]
+    table = [*rest.splitlines(), *trace.call_lines(), *trace.waiting_lines()]
     return headline, "\n".join([*table, detail]) if table else detail
 
 
@@ -197,6 +203,7 @@ def change_lines(step: TraceStep) -> list[str]:
         else:
             changes += (SlotChange(name, text) for text in diff_values(before[name], after[name]))
     if step.error is None:
+        changes += step.presenter.task_changes(step)
         changes += (*timer_changes(step), *connection_changes(step))
     frames = user_frames(step.error) if step.error else ()
     # Shorten the paths of installed libraries to start at the package's name.
@@ -257,6 +264,8 @@ def badge_text(step: TraceStep) -> str:
     match step.action, step.arguments:
         case "tell", {"message": message}:
             return f"input {truncate(message.partition('(')[0] or message, 16)}"
+        case _ if is_program_timeout(step):
+            return step.presenter.timer_label(step)
         case (("timeout" | "timeout too early"), _):
             return f"timer {compact(step.consumed)}"
         case "act", _:

@@ -32,7 +32,9 @@ def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
     if net.latency is None and has_timeouts(net):
         early = at_most(net.early_timeouts, "early timeout", "early timeouts")
         yield early if net.early_timeouts else "peer timers never fire early"
-    if any(blueprint.kind._is_program for blueprint in net.blueprints()):
+    elif net.latency is None and net.early_timeouts and net.has_programs():
+        yield at_most(net.early_timeouts, "early timeout", "early timeouts")
+    if net.has_programs():
         yield "one iteration order of each set in a program"
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
@@ -71,4 +73,5 @@ def link_assumptions(net: Network) -> Iterator[str]:
 def has_timeouts(net: Network) -> bool:
     nodes = (node for nodes in net.initial_nodes() for node in nodes.values())
     kinds = (node.kind if isinstance(node, Blueprint) else type(node) for node in nodes)
-    return any(has_method(kind, "timeout") for kind in kinds)
+    # A program has no timers for peers. Its heading says whether it is `patient`.
+    return any(has_method(k, "timeout") and not getattr(k, "_is_program", False) for k in kinds)

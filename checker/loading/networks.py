@@ -39,6 +39,8 @@ from .watchdog import watch_user_code
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
 
+    from .program_facts import ProgramFacts
+
 LOG_MANIFEST = "network.json"
 UNNAMED = "network"
 ASSUMPTIONS = ("order", "losses", "duplicates", "early")
@@ -95,7 +97,7 @@ class NetworkSystem(BuildableNetwork):
         """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
         kinds = {blueprint.kind for blueprint in self.network.blueprints()}
         declared: dict[str, list[Any]] = {
-            "stubs": [kind.stubs for kind in kinds],
+            "stubs": [own_stubs(kind) for kind in kinds],
             "ignore": [kind.ignore for kind in kinds],
             "harmless": [self.network.harmless],
         }
@@ -129,7 +131,20 @@ class NetworkSystem(BuildableNetwork):
             f"unchecked assumption, {key}: {', '.join(names)}"
             for key, names in self.unchecked_assumptions().items()
         ]
-        return [call, *self.fault_model_lines(), *unchecked]
+        programs = () if (facts := self.program_facts()) is None else facts.lines()
+        return [call, *self.fault_model_lines(), *programs, *unchecked]
+
+    def describe(self) -> dict[str, Any]:
+        facts = self.program_facts()
+        return super().describe() | ({} if facts is None else json_value(facts.to_json()))
+
+    def program_facts(self) -> ProgramFacts | None:
+        if not self.network.has_programs():
+            return None
+        from .program_facts import ProgramFacts  # it imports asyncio
+
+        with self.imports():
+            return ProgramFacts(self.network)
 
     def symmetry_notes(self) -> list[str]:
         if not self.network.symmetric or not self.symmetry_obstacle:
@@ -318,6 +333,15 @@ class NetworkDeployment(Deployment):
             yield " and ".join(changes), self.system.assuming(**keywords)
 
 
+def own_stubs(kind: Any) -> Any:
+    """Return a class's `stubs`, without those that every program has."""
+    if not kind._is_program or not isinstance(kind.stubs, Mapping):
+        return kind.stubs
+    from roamcheck.nodes.programs.program import Program
+
+    return [path for path, stub in kind.stubs.items() if Program.stubs.get(path) is not stub]
+
+
 def listed(values: Mapping[str, Any]) -> str:
     return ", ".join(f"{name}={value}" for name, value in values.items())
 
@@ -372,7 +396,7 @@ def json_setting(name: str, value: object) -> object:
     return json_value(value)
 
 
-def json_value(value: object) -> object:
+def json_value(value: object) -> Any:
     """Return a setting as JSON data. The unlimited budget ALL becomes the string "ALL"."""
     if isinstance(value, Mapping):
         return {str(key): json_value(part) for key, part in value.items()}

@@ -108,6 +108,8 @@ UNNAMED = ConnectionNames()
 
 def reads_numbers(kind: type) -> bool:
     """Return whether a handler of this class has the parameter `connection`."""
+    if getattr(kind, "_is_program", False):  # only its kernel sees them
+        return False
     codes = filter(None, (handler_code(kind, event) for event in CONNECTION_EVENTS))
     return any(
         "connection" in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]

@@ -302,7 +302,7 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
     values = attributes(node.restore())
     plain = {name: itf_value(v, presenter) for name, v in values.items() if is_plain_data(v)}
     record = {}
-    for path, text in node.paths().items():
+    for path, text in node.displayed_paths().items():
         # The first prefix of a path such as "a[1].b" is its attribute, "a".
         attribute = prefixes(path)[0]
         if attribute in plain:

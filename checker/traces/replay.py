@@ -481,7 +481,7 @@ def path_by_content(model: Model, trace: Trace) -> Execution:
 
     def effect(step: TraceStep) -> tuple[object, ...]:
         # The candidate steps have no elapsed time and no names, so the comparison omits both.
-        headline = str(replace(step, time=None, elapsed=None, names_before=UNNAMED))
+        headline = str(replace(step, time=None, elapsed=None, names_before=UNNAMED, previous=None))
         return headline, step.error and summarize(step.error), content(step.after)
 
     start = content(trace.vectors[0])

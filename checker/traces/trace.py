@@ -27,6 +27,7 @@ from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
@@ -50,6 +51,17 @@ CYCLE_FAILURES = {
 }
 
 
+HANGS = {
+    *CYCLE_FAILURES,
+    *(PropertyKind.QUIESCENT, PropertyKind.RUN, PropertyKind.RECURRENT, PropertyKind.TERMINATION),
+}
+
+
+def task_lines(task: Mapping[str, Any], prefix: str) -> list[str]:
+    inside = [f"  in {task['inside']}"] if task["inside"] else []
+    return [f"{prefix}{task['task']} {task['text']}", *inside]
+
+
 def for_nodes(names: Sequence[str]) -> str:
     return f" for {' and '.join(names)}" if names else ""
 
@@ -63,6 +75,16 @@ def note_lines(note: str) -> list[str]:
         break_long_words=False,
         break_on_hyphens=False,
     )
+
+
+def is_program(value: Value) -> bool:
+    """Return whether a slot holds a `Program`."""
+    node = value.node if isinstance(value, NodeState) else None
+    return isinstance(node, Snapshot) and node.kind._is_program
+
+
+def has_programs(state: State) -> bool:
+    return any(map(is_program, state))
 
 
 def live_node(node: Any) -> Any:
@@ -100,6 +122,9 @@ class TraceStep:
     ticks: tuple[TraceStep, ...] = field(default=(), compare=False)  # those that lead to `before`
     real_states: tuple[State, State] | None = field(default=None, compare=False)
     names_before: ConnectionNames = field(default=UNNAMED, compare=False)  # set by `Trace`
+    # If there are programs, `Trace` sets the step before this one; see `wording/programs.py`.
+    previous: TraceStep | None = field(default=None, compare=False)
+    lives: list[Any] = field(default_factory=list, init=False, compare=False)
 
     @property
     def names_after(self) -> ConnectionNames:
@@ -185,15 +210,22 @@ class Trace:
     period: float | None = None  # in a widened model, the seconds that the cycle takes
 
     def __post_init__(self) -> None:
-        """Give each step the names of the tcp connections, which depend on the steps before it."""
-        if not LinkSlots.of(self.model).live:
+        """Give each step what depends on those before it, such as the names of connections."""
+        if not (LinkSlots.of(self.model).live or self.has_programs):
             return
-        names = self.connection_names(0)
-        steps = []
+        steps: list[TraceStep] = []
         for step in self.steps:
-            steps.append(replace(step, names_before=names))
-            names = names.after(step)
+            steps.append(self.following(steps[-1] if steps else None, step))
         object.__setattr__(self, "steps", tuple(steps))
+
+    def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
+        """Return a step as it reads after one of this trace, or at its start."""
+        names = self.connection_names(0) if previous is None else previous.names_after
+        return replace(step, names_before=names, previous=previous if self.has_programs else None)
+
+    @builtins.property
+    def has_programs(self) -> bool:
+        return has_programs(self.model.initial_states[self.initial_index])
 
     def connection_names(self, position: int) -> ConnectionNames:
         """Return the names of the tcp connections after `position` steps."""
@@ -213,7 +245,30 @@ class Trace:
             # The labels of steps, which the user may type next, have the node's own number.
             return names.text(*holder, number, always=True)
 
-        return self.system.presenter.labelled_slot_lines(label, value, connection_text)
+        tasks = [w for w in self.tasks(position) if w["node"] == label] if is_program(value) else []
+        return [
+            *self.system.presenter.labelled_slot_lines(label, value, connection_text),
+            *(line for task in tasks for line in task_lines(task, "task ")),
+        ]
+
+    def tasks(self, position: int) -> Sequence[Mapping[str, Any]]:
+        """Return where the programs' tasks wait after `position` steps, and for what, as JSON."""
+        return self.system.presenter.tasks(self, position)
+
+    @builtins.property
+    def waiting_tasks(self) -> Sequence[Mapping[str, Any]]:
+        """The tasks at the end of a hang: a violation of liveness, or in a quiescent state."""
+        kinds = [p.kind for p in self.model.properties if p.name == self.property]
+        is_hang = self.violation is not None and not HANGS.isdisjoint(kinds)
+        return self.tasks(self.length) if is_hang else ()
+
+    def waiting_lines(self) -> list[str]:
+        """Return who waits for what in a hang."""
+        lines = [
+            line for task in self.waiting_tasks for line in task_lines(task, f"{task['node']}: ")
+        ]
+        moment = "at the end" if self.loop_start is None else "whenever the cycle begins"
+        return [f"waiting {moment}:", *(f"  {line}" for line in lines)] if lines else []
 
     @builtins.property
     def length(self) -> int:
@@ -429,6 +484,7 @@ class Trace:
                 for line in fold(f"{name} = {text}")
             ),
             *(INDENT + line for line in self.call_lines()),
+            *(INDENT + line for line in self.waiting_lines()),
             *(user_frames(error) if error is not None else ()),
             *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
             *(line for note in self.notes for line in note_lines(note)),
@@ -537,6 +593,18 @@ class Presenter(ABC):
     def notes(self, trace: Trace) -> Sequence[str]:
         """Return the remarks below a counterexample."""
         return ()
+
+    def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
+        """Return the tasks of programs after `position` steps; see `Trace.tasks`."""
+        return ()
+
+    def task_changes(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return what a step does to the tasks of programs."""
+        return ()
+
+    def timer_label(self, step: TraceStep) -> str:
+        """Return a few words for a step that advances a program's clock, or resumes its loop."""
+        return ""
 
     def events(self, step: Step, before: State) -> Sequence[Event]:
         """Return the handler calls of an enabled step, if the wording depends on them."""

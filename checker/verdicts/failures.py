@@ -11,6 +11,7 @@ from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 
 PACKAGE_FOLDER = Path(roamcheck.__file__).parent
+ASYNCIO_FOLDER = Path(traceback.__file__).with_name("asyncio")  # without importing it
 INDENT = " " * 8
 
 
@@ -39,16 +40,23 @@ def summarize(error: BaseException) -> str:
 
 
 def user_frames(error: BaseException) -> list[str]:
-    """Return an indented line for each distinct traceback frame outside roamcheck."""
+    """Return an indented line for each distinct traceback frame outside roamcheck and asyncio."""
     lines = (
         f"{INDENT}{frame.filename}:{frame.lineno} in {frame.name}: {frame.line}"
         for frame in traceback.extract_tb(original(error).__traceback__)
-        if PACKAGE_FOLDER not in (path := Path(frame.filename)).parents
-        and not frame.filename.startswith("<")
-        and path.parent.name != "importlib"
-        and path.name not in ("contextlib.py", "functools.py")
+        if is_shown(Path(frame.filename))
     )
     return list(dict.fromkeys(lines))
+
+
+def is_shown(path: Path) -> bool:
+    return not (
+        PACKAGE_FOLDER in path.parents
+        or str(path).startswith("<")
+        or path.parent == ASYNCIO_FOLDER
+        or path.parent.name == "importlib"
+        or path.name in ("contextlib.py", "functools.py")
+    )
 
 
 def format_error(error: BaseException) -> str:

@@ -46,6 +46,7 @@ class RecordedCall(ScriptedCall):
 class Run(NamedTuple):
     choices: tuple[Choice, ...]
     result: Transition | NodeFailure
+    derivation: Derivation
 
 
 def runs(node: MergedSnapshot, state: LocalState, call: HandlerCall) -> list[Run]:
@@ -55,14 +56,14 @@ def runs(node: MergedSnapshot, state: LocalState, call: HandlerCall) -> list[Run
         derivation = Derivation(state, call, script)
         effects, result = node.merger.table.run(state.definition, derivation, False, RecordedCall)
         assert isinstance(effects, RecordedCall)
-        return effects, None if result is None else Run(effects.choices, result)
+        return effects, None if result is None else Run(effects.choices, result, derivation)
 
     return [each for each in all_choices(call, run) if each is not None]
 
 
 def choices_before_failure(node: MergedSnapshot, failure: NodeFailure) -> tuple[Choice, ...]:
     assert isinstance(failure.source, HandlerCall)
-    for choices, result in runs(node, node.variants[0], failure.source):
+    for choices, result, _ in runs(node, node.variants[0], failure.source):
         if isinstance(result, NodeFailure) and result.place == failure.place:
             return choices
     return ()
@@ -74,23 +75,35 @@ def choices_between(
     end: MergedSnapshot,
     sent: Sequence[tuple[str, Any]],
 ) -> tuple[Choice, ...]:
-    """Return choices by which the calls lead to `end`, or none if they cannot be told.
+    """Return choices by which the calls lead to `end`, or none if they cannot be told."""
+    paths = runs_between(start, calls, end, sent)
+    if len({result_key(result) for _, result in paths}) != 1:
+        return ()
+    return tuple(choice for run in paths[0][0] for choice in run.choices)
+
+
+def runs_between(
+    start: LocalState,
+    calls: Sequence[HandlerCall],
+    end: MergedSnapshot,
+    sent: Sequence[tuple[str, Any]],
+) -> list[tuple[tuple[Run, ...], Transition]]:
+    """Return each way in which the calls lead to `end`: a run of each, and their joint result.
 
     `sent` has the (receiver, message) pairs that the node is seen to send. It tells apart the runs
     that end in the same state.
     """
-    paths: list[tuple[tuple[Choice, ...], Transition]] = [((), Transition(start, ()))]
+    paths: list[tuple[tuple[Run, ...], Transition]] = [((), Transition(start, ()))]
     for call in calls:
         paths = [
-            (choices + run.choices, Transition(run.result.state, so_far.sends + run.result.sends))
-            for choices, so_far in paths
+            ((*earlier, run), Transition(run.result.state, so_far.sends + run.result.sends))
+            for earlier, so_far in paths
             for run in runs(end, so_far.state, call)
             if isinstance(run.result, Transition)
         ]
     paths = [p for p in paths if end.digest in (p[1].state.digest, p[1].state.unordered_digest)]
     seen = Counter(map(identity, sent))
-    paths = [path for path in paths if messages(path[1]) == seen] or paths
-    return paths[0][0] if len({result_key(result) for _, result in paths}) == 1 else ()
+    return [path for path in paths if messages(path[1]) == seen] or paths
 
 
 def messages(result: Transition) -> Counter[str]:

@@ -11,7 +11,8 @@ from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.set_warnings import observes_send_order, set_warnings
@@ -40,6 +41,17 @@ from .views import FRESH_COPIES, NO_POOLS, Views
 MANY_STATES = 1_000
 MANY_VARIANTS = 5  # per snapshot
 ADVICE_LENGTH = 24  # warnings of one kind end in the same words
+
+
+class BuiltProgram(NamedTuple):
+    """What a verdict states about a program, and only building it reveals."""
+
+    settings: Any
+    packages: set[str]
+
+
+# By the node's name. A heading needs them, and has only the network.
+BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyDictionary()
 
 
 class Findings:
@@ -123,7 +135,7 @@ class ClassNodes:
         """For each initial configuration, the state of each class node after `__init__`."""
         states = [
             {
-                name: self.table.initial_state(self.define(name, node))
+                name: self.initial_state(name, node)
                 for name, node in nodes.items()
                 if isinstance(node, Blueprint)
             }
@@ -131,6 +143,14 @@ class ClassNodes:
         ]
         self.references.is_searching = True
         return states
+
+    def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
+        state = self.table.initial_state(self.define(name, blueprint))
+        if blueprint.kind._is_program:
+            program: Any = state.restore()
+            built = BuiltProgram(program._settings, self.findings.packages)
+            BUILT_PROGRAMS.setdefault(blueprint, {})[name] = built
+        return state
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         """Return the definition of one node, with its constructor arguments packed."""

@@ -22,6 +22,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised, as_pair
+from roamcheck.nodes.values.freezing import Form, freeze
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
@@ -61,8 +62,23 @@ class MergedSnapshot(Snapshot):
         state = self.variants[0]
         return node_paths(state.definition, state.form, state.timers)
 
+    def displayed_paths(self) -> Mapping[str, str]:
+        if not self.kind._is_program:
+            return self.paths()
+        return node_paths(self.variants[0].definition, self.outline, timers=())
+
     def frozen(self) -> tuple[Any, Any]:
-        return self.variants[0].form, self.variants[0].definition.references
+        state = self.variants[0]
+        return self.outline if self.kind._is_program else state.form, state.definition.references
+
+    @cached_property
+    def outline(self) -> Form:
+        """The form of a program's public attributes, without the insides of its loop."""
+        from roamcheck.nodes.programs.outline import outline  # it imports asyncio
+
+        references = self.variants[0].definition.references
+        copy = outline(self.restore())
+        return freeze(copy, references, ignore=self.kind.ignore, lenient=True).form
 
     def portable_digest(self) -> str:
         from roamcheck.nodes.values.portable import portable_digest  # only traces need it
@@ -122,7 +138,7 @@ class MergedSnapshot(Snapshot):
 
     @cached_property
     def text(self) -> str:
-        inside = ", ".join(f"{path}={text}" for path, text in self.paths().items())
+        inside = ", ".join(f"{path}={text}" for path, text in self.displayed_paths().items())
         if len(inside) > MAX_TEXT_LENGTH:
             inside = inside[:MAX_TEXT_LENGTH] + "…"
         return f"{self.kind.__name__}({inside})"

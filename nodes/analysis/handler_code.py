@@ -153,6 +153,16 @@ def handler_names(kind: type) -> list[str]:
     return sorted(names)
 
 
+def asyncio_callbacks(kind: type) -> list[str]:
+    """Return the methods that an event loop calls: a program's `main`, and those of a protocol."""
+    if getattr(kind, "_is_program", False):
+        return ["main"]
+    protocols = (base for base in kind.__mro__ if base.__module__ == "asyncio.protocols")
+    names = (name for base in protocols for name in vars(base) if not name.startswith("_"))
+    # Send buffers never fill, so flow control is not reached in any model.
+    return [name for name in names if not name.endswith("_writing")]
+
+
 def handler_code(kind: type, event: str) -> CodeType | None:
     """Return the code of a handler behind its decorators, or None if it is no Python function."""
     function = unwrap(getattr(kind, event, len))
@@ -237,6 +247,7 @@ class CallSearch:
         # A class node can change its class.
         if kind in self.kinds or issubclass(kind, Node):
             self.queue += [getattr_static(kind, name, None) for name in handler_names(kind)]
+        self.queue += [getattr_static(kind, name) for name in asyncio_callbacks(kind)]
         for base in filter(self.is_users_class, kind.__mro__):
             for name in CONSTRUCTORS:
                 if isinstance(constructor := vars(base).get(name), FunctionType):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.nodes.class_node import CURRENT, Effects, refers_to
 
 from .clock import NEVER, Clock, Instant
+from .describe import note_timer
 from .discarded import COPIES
 from .environment import own_finalizers
 from .refusals import RefusingLoop, refusing
@@ -117,6 +118,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
             self.clock[1] = "all"
             when = self.clock.at(when)
         handle = asyncio.TimerHandle(when, callback, args, self, context)
+        note_timer(handle)
         self._scheduled.append(handle)
         self._scheduled.sort(key=asyncio.TimerHandle.when)  # stable: ties fire in creation order
         return handle

@@ -65,6 +65,10 @@ class Snapshot(Digested, ABC):
     def paths(self) -> Mapping[str, str]:
         """Return the text of each part of the state by its path, such as "votes[1]"."""
 
+    def displayed_paths(self) -> Mapping[str, str]:
+        """As `paths`, without what traces do not show."""
+        return self.paths()
+
     @abstractmethod
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         """Return a handler's outcomes as (snapshot, sends). Raises HandlerError, ModelError."""

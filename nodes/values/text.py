@@ -6,6 +6,7 @@ import re
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
 
 from .class_layout import PYTHON_VALUE_MODULES, class_layout, package
@@ -42,6 +43,14 @@ MAX_DECIMAL_BITS = 2_000
 QUALIFIER = re.compile(r"^[\w.?]+:|[\w.<>]*<locals>\.")
 PRINTABLE_MODULES = ("datetime", "decimal", "re", "array", *PYTHON_VALUE_MODULES)
 BRACKETS = {list: "[{}]", dict: "{{{}}}", set: "{{{}}}", tuple: "({})"}
+
+
+@dataclass(frozen=True)
+class Verbatim:
+    """Stands for an object in a value that is only displayed, and prints as `text`."""
+
+    text: str
+    serial: int = 0  # tells apart the keys of a dict that print alike
 
 
 def format_form(form: Form, references: References) -> str:
@@ -248,6 +257,8 @@ class FormPrinter:
             has_position = content and type(content[0]) is int
             position = f" at instruction {content[0]}" if has_position else ""
             return f"<{short_name(name)}{position}>"
+        if kind is Verbatim:
+            return printable(str(self.fields(record)["text"]))
         if kind is FunctionType:  # the content is (code, name, qualified name, ..., closure)
             variables = ", ".join(map(self.text, content[-1][1])) if content[-1] else ""
             return f"<function {short_name(content[2])}{variables and ' with '}{variables}>"

@@ -79,8 +79,10 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
             yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             if old.up != new.up:
                 yield "it is up again" if new.up else "it is down"
+        case Snapshot(), Snapshot() if is_stored and not new.kind._is_program:
+            yield from diff_paths(old.paths(), new.paths())
         case Snapshot(), Snapshot():
-            yield from diff_paths(old.paths(), new.paths()) if is_stored else diff_objects(old, new)
+            yield from diff_objects(old, new)
         # The remaining budget is bookkeeping, so its changes are not shown.
         case NetworkBudget(), NetworkBudget():
             return

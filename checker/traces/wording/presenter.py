@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, nullcontext, redirect_stdout
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
 from dataclasses import dataclass, field, replace
 from io import StringIO
 from typing import Any
@@ -12,7 +12,7 @@ from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.elapsed import is_tick
 from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep, has_programs, is_program
 from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
 from roamcheck.model.compiler.channels import End, Ended, Opening, payload
@@ -66,6 +66,12 @@ def has_class_nodes(state: State) -> bool:
     return any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in state)
 
 
+def is_program_timeout(step: TraceStep) -> bool:
+    if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
+        return False
+    return is_program(step.before[step.step.serves])
+
+
 def node_lines(node: Any) -> list[str]:
     """Format a node in full; a class node gets a line for each attribute."""
     if isinstance(node, Snapshot):
@@ -84,6 +90,12 @@ class NodePresenter(Presenter):
     is_stored: bool = False  # whether to use the wording of JSON, which cannot change
     network: Network | None = field(default=None, compare=False)  # names the keys of budgets
 
+    @contextmanager
+    def rerunning(self) -> Iterator[None]:
+        """Let handlers run again. They have already printed what they print."""
+        with self.imports(), redirect_stdout(StringIO()):
+            yield
+
     def show(self, value: Any) -> str:
         if self.is_stored:
             return display_value(value)
@@ -99,13 +111,21 @@ class NodePresenter(Presenter):
 
     def description(self, message: Any) -> str | None:
         if self.describe is None:
-            return None
+            return self.segment_text(message)
         try:
             with self.imports(), redirect_stdout(StringIO()):  # a print would corrupt exports
                 text = self.describe(unpack(message))
-                return None if text is None else str(text)
+                return self.segment_text(message) if text is None else str(text)
         except (Exception, SystemExit) as error:  # must not cost the user a counterexample
             return f"{display_value(message)} (describe raised {summarize(error)})"
+
+    def segment_text(self, message: Any) -> str | None:
+        """Describe what a program has sent; return None for any other message."""
+        if self.network is None or not self.network.has_programs():
+            return None
+        from roamcheck.nodes.programs.describe import segment_text
+
+        return segment_text(message)
 
     def failed_input(self, step: Step, before: State, error: Exception) -> Any:
         """Return the input of the handler that raised, if the step's headline can name it."""
@@ -155,6 +175,11 @@ class NodePresenter(Presenter):
             text := fault_text.fault_headline(step)
         ):
             return text
+        if is_program_timeout(step):
+            from .programs import timeout_headline  # it imports asyncio
+
+            with self.rerunning():
+                return timeout_headline(step)
         arguments = step.arguments
         consumed_slot = step.step.footprint.takes
         show = self.format_message if "from" in arguments else self.show
@@ -194,9 +219,30 @@ class NodePresenter(Presenter):
             return []
         from .choices import step_choices  # frozen nodes need none of its imports
 
-        # Handlers run again here, and have already printed what they print.
-        with self.imports(), redirect_stdout(StringIO()):
+        with self.rerunning():
             return [*step_choices(step)]
+
+    def task_changes(self, step: TraceStep) -> list[SlotChange]:
+        if not has_programs(step.before):
+            return []
+        from .programs import task_changes
+
+        with self.rerunning():
+            return [*task_changes(step)]
+
+    def timer_label(self, step: TraceStep) -> str:
+        from .programs import timeout_badge
+
+        with self.rerunning():
+            return timeout_badge(step)
+
+    def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
+        if not trace.has_programs:
+            return ()
+        from .programs import wait_records
+
+        with self.rerunning():
+            return [*wait_records(trace, position)]
 
     def differences(self, step: TraceStep) -> list[SlotChange]:
         """Return the changes of nodes first, then those of channels and other slots."""
@@ -213,6 +259,7 @@ class NodePresenter(Presenter):
                 of_nodes += self.slot_changes(step, slot, is_channel=False)
             elif not is_connection and not spec.name.startswith(HIDDEN_SLOTS):
                 others += self.slot_changes(step, slot, is_channel=slot in links.channels)
+        of_nodes += self.task_changes(step)
         of_nodes += (*fault_text.timer_changes(step), *fault_text.connection_changes(step))
         return [*of_nodes, *fault_text.message_changes(step), *others]
 
@@ -241,7 +288,7 @@ class NodePresenter(Presenter):
         # Only a slot whose append function is `extend` keeps FIFO order.
         if isinstance(old, tuple) and spec.append is not extend:
             texts = diff_multiset(old, new, show)
-        elif is_channel and self.describe:
+        elif is_channel and (self.describe or has_programs(step.before)):
             texts = diff_queue(old, new, show)
         else:
             texts = diff_values(old, new, self.is_stored)
@@ -307,10 +354,12 @@ class NodePresenter(Presenter):
         return messages
 
     def explain(self, trace: Trace) -> str:
-        """Return the trace as text, beginning with its initial state if there are several."""
+        """Return the trace as text, after its initial state if there are several, or programs."""
         count = len(trace.model.initial_states)
+        tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
         if count == 1:
-            return super().explain(trace)
+            start = ["   0  the programs start", *tasks] if tasks else []
+            return "\n".join([*map(escape_controls, start), super().explain(trace)])
         initial = trace.vectors[0]
         names = [spec.name for spec in trace.model.layout.slots]
         # A hand-written transition system has no nodes, so all its slots are shown.
@@ -320,6 +369,6 @@ class NodePresenter(Presenter):
         if has_class_nodes(initial):
             from .choices import initial_choices
 
-            with self.imports(), redirect_stdout(StringIO()):
+            with self.rerunning():
                 lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
-        return "\n".join([*map(escape_controls, lines), super().explain(trace)])
+        return "\n".join([*map(escape_controls, [*lines, *tasks]), super().explain(trace)])

@@ -231,7 +231,7 @@ def node_text(node: Snapshot, printer: ReadablePrinter) -> str:
 
 def node_attributes(node: Snapshot) -> dict[str, str]:
     """Return the text of each attribute and running timer of a class node."""
-    paths = node.paths()
+    paths = node.displayed_paths()
     if (printer := printer_of(node)) is None:
         return dict(paths)
     for path, term in printer.walk():
@@ -248,7 +248,8 @@ def node_attributes(node: Snapshot) -> dict[str, str]:
 
 
 def running_timers(node: Snapshot) -> dict[str, str]:
-    return {path: text for path, text in node.paths().items() if path.startswith("timer ")}
+    paths = node.displayed_paths()
+    return {path: text for path, text in paths.items() if path.startswith("timer ")}
 
 
 def fold(text: str, width: int = 72) -> Iterator[str]:

@@ -1,0 +1,139 @@
+"""What a trace says about a program: its tasks, its timers, and the bytes that it sends.
+
+A state holds neither the line that set a timer nor the order in which tasks began, since that
+would tell equal states apart. So the program runs again on the inputs of the trace, while a
+`Witness` takes notes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, NamedTuple
+
+from .discarded import COPIES
+from .frames import Place, place_in, running_frames, suspended_frames
+from .waits import Wait, Waits
+
+MAX_BYTES = 48  # characters of one payload
+TAIL = 12  # of those, from its end
+
+
+class Timer(NamedTuple):
+    seconds: float
+    place: Place | None  # that set it; None if only asyncio's code was running
+
+
+class Scene(NamedTuple):
+    """A program after a step."""
+
+    waits: tuple[Wait, ...] = ()  # of its tasks, in the order of their creation
+    is_paused: bool = False  # whether the loop has more to do
+    fired: tuple[Timer, ...] = ()  # the timers that became due in the step
+    seconds: float = 0  # by which the step advanced the clock
+
+
+class Current(threading.local):
+    witness: Witness | None = None
+
+
+CURRENT = Current()
+
+
+def note_timer(handle: asyncio.TimerHandle) -> None:
+    """Tell the witness, if there is one, that the running code has set a timer."""
+    if (witness := CURRENT.witness) is not None:
+        seconds = round(float.__sub__(handle.when(), witness.now()), 6)
+        place = place_in(running_frames(sys._getframe()))
+        witness.timers.append((handle, Timer(max(seconds, 0), place)))
+
+
+class Witness:
+    """Watches one live program through its calls."""
+
+    def __init__(self, program: Any) -> None:
+        self.program = program
+        self.timers: list[tuple[asyncio.TimerHandle, Timer]] = []  # that are not due yet
+        self.tasks: list[asyncio.Task[Any]] = []  # all, so that their addresses stay theirs
+        self.names: dict[int, str] = {}  # by address
+        self.namesakes: Counter[str] = Counter()
+        self.fired: tuple[Timer, ...] = ()
+        self.seconds = 0.0
+
+    def now(self) -> float:
+        return float(self.program._loop.clock[0])
+
+    @contextmanager
+    def watching(self, is_new: bool) -> Iterator[None]:
+        """Watch one call. `is_new` says that it builds the program, at first or after a crash."""
+        if is_new:
+            self.timers.clear()
+            self.namesakes.clear()
+        began = None if is_new else self.now()
+        pending = [pair for pair in self.timers if not pair[0].cancelled()]
+        outer, CURRENT.witness = CURRENT.witness, self
+        try:
+            yield
+        finally:
+            CURRENT.witness = outer
+            if began is not None:
+                now = self.now()
+                self.seconds = round(now - began, 6)
+                self.fired = tuple(t for handle, t in pending if float.__le__(handle.when(), now))
+                self.timers = [p for p in self.timers if float.__gt__(p[0].when(), now)]
+            self.name_tasks()
+
+    def unfinished_tasks(self) -> list[asyncio.Task[Any]]:
+        return [task for task in COPIES.hold(self.program).tasks.values() if not task.done()]
+
+    def name_tasks(self) -> None:
+        """Name each new task after its function, with a number from the second on."""
+        for task in self.unfinished_tasks():
+            if id(task) not in self.names:
+                frame = next(suspended_frames(task.get_coro()), None)
+                name = "task" if frame is None else frame.f_code.co_name
+                self.namesakes[name] += 1
+                count = self.namesakes[name]
+                self.names[id(task)] = name if count == 1 else f"{name}#{count}"
+                self.tasks.append(task)
+
+    def scene(self) -> Scene:
+        waits = map(Waits(self.program, self.names).of, self.unfinished_tasks())
+        return Scene(
+            waits=tuple(filter(None, waits)),
+            is_paused=self.program._loop.is_busy(),
+            fired=self.fired,
+            seconds=self.seconds,
+        )
+
+
+def segment_text(message: object) -> str | None:
+    """Describe a message of the virtual kernel; return None for any other."""
+    match message:
+        case "data", _, _, bytes(data):
+            return bytes_text(data)
+        case "udp", _, port, bytes(data):
+            return f"datagram {bytes_text(data)} for port {port}"
+        case "connect", _, _, port:
+            return f"connect to port {port}"
+        case (("accept" | "close" | "eof") as kind, _, _):
+            return kind
+    return None
+
+
+def bytes_text(data: bytes) -> str:
+    """Return a literal. A long one keeps both ends, since protocols differ in which one matters."""
+    text = repr(data[: MAX_BYTES + 1])
+    if len(text) <= MAX_BYTES:
+        return text
+    head = data[:MAX_BYTES]
+    while len(repr(head)) > MAX_BYTES - TAIL - 4:
+        head = head[:-1]
+    tail = data[-TAIL:]
+    while len(repr(tail)) > TAIL + 3:
+        tail = tail[1:]
+    return f"{head!r}…{repr(tail)[1:]} ({len(data):,} bytes)"

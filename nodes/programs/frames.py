@@ -1,0 +1,93 @@
+"""Find the lines of a program in a stack of frames, leaving out asyncio's and the checker's."""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Iterable, Iterator
+from os.path import basename
+from types import FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
+
+OWN_PROGRAMS = "roamcheck.server."  # the broker and its client are programs like any other
+# The prefixes of the attributes of coroutines, asynchronous generators and generators.
+SUSPENDED = {"cr": "await", "ag": "await", "gi": "yieldfrom"}
+# What `await` wraps around those. These have no attributes.
+WRAPPERS = {
+    "coroutine_wrapper",
+    "async_generator_asend",
+    "async_generator_athrow",
+    "anext_awaitable",
+}
+
+
+class Line(NamedTuple):
+    function: str
+    file: str  # a library's begins with its package
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.number}"
+
+
+class Place(NamedTuple):
+    """The innermost line of the user's own code, or else of a library."""
+
+    line: Line
+    inside: Line | None  # the innermost line of a library that it has called
+
+
+def module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
+def is_program_code(frame: FrameType) -> bool:
+    return origin_of(frame.f_globals).is_checked or module_of(frame).startswith(OWN_PROGRAMS)
+
+
+def is_program_module(name: str) -> bool:
+    return module_origin(name).is_checked or name.startswith(OWN_PROGRAMS)
+
+
+def is_users(frame: FrameType) -> bool:
+    return origin_of(frame.f_globals) is Origin.USER
+
+
+def line_of(frame: FrameType) -> Line:
+    file = basename(frame.f_code.co_filename)
+    if not is_users(frame) and "." in module_of(frame) + "." * (file == "__init__.py"):
+        file = f"{top_level(module_of(frame))}/{file}"
+    return Line(frame.f_code.co_name, file, frame.f_lineno or frame.f_code.co_firstlineno)
+
+
+def place_in(frames: Iterable[FrameType]) -> Place | None:
+    """Return the place in frames that are ordered outermost first; None if all are asyncio's."""
+    shown = [frame for frame in frames if is_program_code(frame)]
+    if not shown:
+        return None
+    main = next(filter(is_users, reversed(shown)), shown[-1])
+    return Place(line_of(main), None if main is shown[-1] else line_of(shown[-1]))
+
+
+def suspended_frames(awaited: Any) -> Iterator[FrameType]:
+    """Yield the frames of a suspended coroutine and of all that it awaits, outermost first."""
+    while awaited is not None:
+        if type(awaited).__name__ in WRAPPERS:
+            awaited = next(iter(gc.get_referents(awaited)), None)
+            continue
+        prefix = next((p for p in SUSPENDED if hasattr(awaited, f"{p}_frame")), None)
+        if prefix is None or (frame := getattr(awaited, f"{prefix}_frame")) is None:
+            return
+        yield frame
+        awaited = getattr(awaited, f"{prefix}_{SUSPENDED[prefix]}", None)
+
+
+def running_frames(innermost: FrameType | None) -> list[FrameType]:
+    """Return the frames of the program that is running now, outermost first."""
+    frames = []
+    # Beyond the node's handler lies the code that started the check, which may be the user's too.
+    while innermost is not None and module_of(innermost) != "roamcheck.nodes.class_node":
+        frames.append(innermost)
+        innermost = innermost.f_back
+    return frames[::-1]

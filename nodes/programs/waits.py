@@ -1,0 +1,197 @@
+"""Say what each task of a program waits for, and at which line.
+
+asyncio records only the future on which a task is parked. What that future stands for is read off
+the task's suspended frames: one in `Lock.acquire` has the lock as its `self`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
+from types import FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.values.identity import attributes
+
+from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames
+
+# By the asyncio function that a task is suspended in. `{}` names the object that is its `self`.
+PRIMITIVES = {
+    "Lock.acquire": "the lock {}",
+    "Semaphore.acquire": "the semaphore {}",
+    "Event.wait": "the event {}",
+    "Condition.wait": "the condition {}",
+    "Barrier.wait": "the barrier {}",
+    "Queue.get": "an item in the queue {}",
+    "Queue.put": "room in the queue {}",
+    "Queue.join": "task_done() on the queue {}",
+    "Server.serve_forever": "connections",
+    "Server.wait_closed": "the server {} to close",
+}
+# By the function; the variable that leads to the socket, and a phrase in which `{}` is the peer.
+SOCKET_CALLS = {
+    "StreamReader._wait_for_data": ("self", "data from {}"),
+    "StreamWriter.drain": ("self", "{} to read"),
+    "StreamWriter.wait_closed": ("self", "its socket to {} to close"),
+    "BaseSelectorEventLoop.sock_connect": ("sock", "a connection to {}"),
+    "BaseSelectorEventLoop.sock_accept": ("sock", "connections"),
+    "BaseSelectorEventLoop.sock_sendall": ("sock", "{} to read"),
+    **{
+        f"BaseSelectorEventLoop.sock_{name}": ("sock", "data from {}")
+        for name in ("recv", "recv_into", "recvfrom", "recvfrom_into")
+    },
+}
+# By the function, the variable that holds the futures or tasks for which it waits.
+JOINS = {
+    "_wait": "fs",
+    "wait_for": "fut",
+    "_cancel_and_wait": "fut",
+    "staggered_race": "running_tasks",
+}
+MAX_PATH = 4  # names in the expression for a lock or the like
+MAX_BREADTH = 10_000  # values at one depth of the search for it
+MAX_DEPTH = 8  # of futures that wait for futures, which may form a cycle
+
+
+class Wait(NamedTuple):
+    task: str
+    place: Place
+    target: str | None  # such as "the lock self.lock"; None if the task is ready to run
+
+    def __str__(self) -> str:
+        state = "is ready to run" if self.target is None else f"waits for {self.target}"
+        return f"{state} at {self.place.line}"
+
+
+def peer_of(holder: Any) -> str | None:
+    """Return the node at the other end of a socket, transport, stream or protocol."""
+    for name in ("_transport", "transport", "_sock"):
+        holder = attributes(holder).get(name) or holder
+    peer = getattr(holder, "peer", None) if type(holder).__name__ == "Socket" else None
+    return str(peer[0]) if peer else None
+
+
+def joined(words: Iterable[str]) -> str:
+    *first, last = dict.fromkeys(words)
+    return f"{', '.join(first)} and {last}" if first else last
+
+
+class Waits:
+    """Describes the tasks of one live program. `names` has theirs, by address."""
+
+    def __init__(self, program: object, names: Mapping[int, str]) -> None:
+        self.program = program
+        self.names = names
+
+    def of(self, task: asyncio.Task[Any]) -> Wait | None:
+        """Return None for a task that runs only asyncio's own code."""
+        frames = [*suspended_frames(task.get_coro())]
+        if (place := place_in(frames)) is None:
+            return None
+        return Wait(self.names[id(task)], place, self.target(task, 0))
+
+    def target(self, task: Any, depth: int) -> str | None:
+        future = task._fut_waiter
+        if future is None or future.done():
+            return None
+        frames = [*suspended_frames(task.get_coro())]
+        own = [frame for frame in frames if is_program_code(frame)]
+        for frame in frames[frames.index(own[-1]) + 1 if own else 0 :]:
+            if module_of(frame).startswith("asyncio.") and (
+                text := self.asyncio_call(frame, own, depth)
+            ):
+                return text
+        return self.future_text(future, own, depth)
+
+    def asyncio_call(self, frame: FrameType, callers: list[FrameType], depth: int) -> str | None:
+        function = frame.f_code.co_qualname
+        variables = frame.f_locals
+        if function in PRIMITIVES:
+            name = self.name_of(variables["self"], callers)
+            return PRIMITIVES[function].format(name or "(unnamed)")
+        if function in SOCKET_CALLS:
+            variable, text = SOCKET_CALLS[function]
+            return text.format(peer_of(variables[variable]) or "a peer")
+        if function == "sleep":
+            return f"{float(variables['delay']):g} s"
+        if function in JOINS:
+            futures = variables.get(JOINS[function])
+            # Since Python 3.12, `wait_for` runs a coroutine in the task that calls it.
+            futures = [futures] if asyncio.isfuture(futures) else futures
+            if isinstance(futures, list | set):
+                return self.futures_text(futures, callers, depth)
+        if function.startswith("TaskGroup."):
+            return self.futures_text(variables["self"]._tasks, callers, depth)
+        return None
+
+    def futures_text(
+        self, futures: Iterable[Any], callers: list[FrameType], depth: int
+    ) -> str | None:
+        texts = [self.future_text(each, callers, depth) for each in futures if not each.done()]
+        if len(texts) > 1 and all(text.startswith("task ") for text in texts):
+            return f"tasks {joined(sorted(text.removeprefix('task ') for text in texts))}"
+        return joined(sorted(texts)) if texts else None
+
+    def future_text(self, future: Any, callers: list[FrameType], depth: int) -> str:
+        if isinstance(future, asyncio.Task):
+            if place_in(suspended_frames(future.get_coro())) and id(future) in self.names:
+                return f"task {self.names[id(future)]}"
+            # The program did not write this task, so it waits for whatever the task does.
+            return (depth < MAX_DEPTH and self.target(future, depth + 1)) or "a task"
+        children = getattr(future, "_children", ()) if depth < MAX_DEPTH else ()  # of `gather`
+        if text := self.futures_text(children, callers, depth + 1):
+            return text
+        # A library's own futures have names that mean nothing at the user's line.
+        place = place_in(callers)
+        if place and place.inside:
+            peer = self.nearby_peer(callers[-1].f_locals.get("self"))
+            return f"its connection to {peer}" if peer else f"a future in {place.inside.function}()"
+        name = self.name_of(future, callers)
+        return f"the future {name}" if name else "a future"
+
+    def nearby_peer(self, owner: object) -> str | None:
+        """Return the peer of an object that is a protocol, or has exactly one or a transport."""
+        parts = (owner, *attributes(owner).values())
+        kinds = asyncio.BaseProtocol | asyncio.BaseTransport
+        peers = {peer_of(part) for part in parts if isinstance(part, kinds)} - {None}
+        return peers.pop() if len(peers) == 1 else None
+
+    def name_of(self, value: object, callers: list[FrameType]) -> str | None:
+        """Return an expression for a value: from the program, or else from a waiting function.
+
+        Tasks that wait for one lock should call it by one name, so the program comes first.
+        """
+        own = [
+            (f"self.{name}", part)
+            for name, part in attributes(self.program).items()
+            if name != "_loop"
+        ]
+        variables = [
+            # Only the program is `self` in a trace.
+            (type(variable).__name__ if name == "self" else name, variable)
+            for frame in reversed(callers)
+            for name, variable in frame.f_locals.items()
+            if variable is not self.program
+        ]
+        return path_to(value, own) or path_to(value, variables)
+
+
+def path_to(target: object, roots: list[tuple[str, object]]) -> str | None:
+    """Return the shortest path to an object, if it is near one of these named values."""
+    for _ in range(MAX_PATH):
+        if path := next((path for path, value in roots if value is target), None):
+            return path
+        roots = [*islice((part for root in roots for part in members(*root)), MAX_BREADTH)]
+    return None
+
+
+def members(path: str, value: object) -> Iterator[tuple[str, object]]:
+    """Yield the items or attributes of a value, each with its path."""
+    if isinstance(value, dict):
+        keys = (key for key in value if type(key) in (str, int, bytes))
+        yield from ((f"{path}[{key!r}]", value[key]) for key in keys)
+    elif isinstance(value, list | tuple):
+        yield from ((f"{path}[{index}]", item) for index, item in enumerate(value))
+    elif not isinstance(value, type) and is_program_module(type(value).__module__):
+        yield from ((f"{path}.{name}", part) for name, part in attributes(value).items())

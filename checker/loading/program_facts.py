@@ -32,6 +32,11 @@ class ProgramFacts:
             ClassNodes(network, merges_dicts=False).initial_states  # noqa: B018
         built = [(name, BUILT_PROGRAMS[node][name]) for name, node in blueprints]
         self.settings: list[tuple[str, Settings]] = [(name, each.settings) for name, each in built]
+        self.by_history = {  # the class that could not be read, by node
+            name: each.by_history[name].replace(":", ".")
+            for name, each in built
+            if name in each.by_history
+        }
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def lines(self) -> Iterator[str]:
@@ -45,12 +50,18 @@ class ProgramFacts:
             is_partial = any(each.tick for _, each in self.settings)
             where = f" in {', '.join(untimed)}" * is_partial
             yield f"no tick{where}: no time passes between timers"
+        for name, kind in self.by_history.items():
+            yield (
+                f"{name} is compared by its history of inputs while it holds an unreadable {kind};"
+                " that hides no violation, but the search ends only if the program does"
+            )
         releases = (f"{name} {version}" for name, version in self.libraries.items())
         yield f"on {', '.join([f'Python {platform.python_version()}', *releases])}"
 
     def to_json(self) -> dict[str, Any]:
         return {
             "programs": {name: settings._asdict() for name, settings in self.settings},
+            "compared_by_history": self.by_history,
             "python": platform.python_version(),
             "libraries": self.libraries,
         }

@@ -48,6 +48,7 @@ class BuiltProgram(NamedTuple):
 
     settings: Any
     packages: set[str]
+    by_history: Mapping[str, str]  # its table's, which the search goes on to fill
 
 
 # By the node's name. A heading needs them, and has only the network.
@@ -148,8 +149,11 @@ class ClassNodes:
         state = self.table.initial_state(self.define(name, blueprint))
         if blueprint.kind._is_program:
             program: Any = state.restore()
-            built = BuiltProgram(program._settings, self.findings.packages)
-            BUILT_PROGRAMS.setdefault(blueprint, {})[name] = built
+            known = BUILT_PROGRAMS.setdefault(blueprint, {})
+            by_history = self.table.by_history
+            if name in known:  # a replay builds it again, and meets fewer states than the search
+                by_history.update(known[name].by_history)
+            known[name] = BuiltProgram(program._settings, self.findings.packages, by_history)
         return state
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
@@ -258,13 +262,7 @@ class Lowering:
             yield sample_warning(table.sampled)
 
     def cost_notes(self) -> Iterator[str]:
-        """Yield a hint for each node that has more local states than it may need."""
-        for name, kind in sorted(self.nodes.table.by_history.items()):
-            yield (
-                f"{name} is compared by its history of inputs while it holds a"
-                f" {kind.replace(':', '.')}, whose state cannot be read; that hides no violation,"
-                " but the search ends only if the program does"
-            )
+        """Yield a hint for each node whose local states are mostly reorderings of one another."""
         # Both counts are by node. A snapshot covers the states that differ only in dict order.
         snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
         for name, states in Counter(s.name for s in self.merger.by_state.values()).items():

@@ -12,6 +12,7 @@ from itertools import islice
 from types import FrameType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.values.identity import attributes
 
 from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames
@@ -145,8 +146,9 @@ class Waits:
         # A library's own futures have names that mean nothing at the user's line.
         place = place_in(callers)
         if place and place.inside:
+            library = top_level(module_of(callers[-1]))
             peer = self.nearby_peer(callers[-1].f_locals.get("self"))
-            return f"its connection to {peer}" if peer else f"a future in {place.inside.function}()"
+            return f"its connection to {peer}" if peer else f"a future of {library}"
         name = self.name_of(future, callers)
         return f"the future {name}" if name else "a future"
 

@@ -56,8 +56,9 @@ def test_a_node_is_compared_by_history_only_while_it_holds_an_unreadable_object(
     result = check(network, max_states=200)
     assert result.properties["has_one_stream"].status == "holds"  # so both endless loops closed
     assert result.ok
-    (warning,) = [text for text in result.warnings if "history" in text]
-    assert "packer is compared by its history of inputs while it holds a zlib.Compress" in warning
+    (line,) = [text for text in result.heading() if "history" in text]
+    assert line.startswith("packer is compared by its history of inputs")
+    assert result.to_json()["compared_by_history"] == {"packer": "zlib.Compress"}
 
 
 def reactions_by_two_histories(monkeypatch, network):

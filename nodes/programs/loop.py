@@ -45,6 +45,22 @@ class Task(asyncio.Task[Any]):
         return object.__hash__(self) if hasattr(self, "is_new") else 0
 
 
+@contextmanager
+def as_running_loop(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
+    """Also suspend the caller's task: from Python 3.14, a thread has only one current task."""
+    outer_loop = asyncio._get_running_loop()
+    outer_task = outer_loop and asyncio.current_task(outer_loop)
+    if outer_loop and outer_task:
+        asyncio._leave_task(outer_loop, outer_task)
+    asyncio._set_running_loop(loop)
+    try:
+        yield
+    finally:
+        asyncio._set_running_loop(outer_loop)
+        if outer_loop and outer_task:
+            asyncio._enter_task(outer_loop, outer_task)
+
+
 class Forgetful(dict[Any, Any]):
     def __setitem__(self, key: object, value: object) -> None:
         pass
@@ -84,19 +100,16 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     @contextmanager
     def running(self, effects: Effects) -> Iterator[None]:
         """Make this the running loop, in place of any that the checker's caller runs."""
-        outer_loop = asyncio._get_running_loop()
         hooks = sys.get_asyncgen_hooks()
         real_socket = socket.socket
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
         socket.socket = Socket  # type: ignore[misc, assignment]
         sys.set_asyncgen_hooks(None, self._asyncgen_finalizer_hook)
-        asyncio._set_running_loop(self)
         try:
-            with refusing(effects), own_finalizers(self.finalizers):
+            with as_running_loop(self), refusing(effects), own_finalizers(self.finalizers):
                 yield
         finally:
-            asyncio._set_running_loop(outer_loop)
             sys.set_asyncgen_hooks(*hooks)
             socket.socket = real_socket  # type: ignore[misc]
             if was_collecting:

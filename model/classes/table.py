@@ -145,7 +145,7 @@ class LocalState:
                 # Its lines have been recorded already, and to watch them is slow.
                 recorded(None, ScriptedCall(self.definition, node, timers, script).run, call)
             except NodeFailure:
-                raise ModelError(f"{call} {NOT_REPEATABLE}") from None
+                raise not_repeatable(self.definition, call) from None
         return node
 
     def take_spare(self) -> Node | None:
@@ -288,7 +288,7 @@ class LocalStateTable:
         if first.widths != second.widths or result_key(result) != result_key(repeated):
             definition.guards.verify()  # a changed global is the better explanation
             change = isinstance(result, Transition) and result.state.describe_change(second.node)
-            raise ModelError(f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}")
+            raise not_repeatable(definition, call, change or None)
         return first, result
 
     def after_run(self, effects: ScriptedCall, call: HandlerCall) -> None:
@@ -392,6 +392,15 @@ class LocalStateTable:
 
 def count_collections() -> int:
     return sum(generation["collections"] for generation in gc.get_stats())
+
+
+def not_repeatable(
+    definition: NodeDefinition, call: HandlerCall, change: str | None = None
+) -> ModelError:
+    text = f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}"
+    if definition.kind._is_program:
+        text += "; if it iterates over a set of functions or other objects, use a list or a dict"
+    return ModelError(text)
 
 
 def observes_sends(definition: NodeDefinition, kind: type[Node]) -> bool:

@@ -9,7 +9,7 @@ property looks it up. Yet no class may stay patched. So during a step the class 
 between steps each object belongs to a *twin*: a subclass that adds nothing but the hash.
 
 Patching costs time in every step, so it is limited to the classes that the freezer has met in a
-set. The step that led there is then run again. Tasks and futures have such a hash anyway.
+set. The step that led there is then run again. Tasks and futures always get that hash.
 """
 
 from __future__ import annotations
@@ -27,8 +27,37 @@ from roamcheck.nodes.values.references import References
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 UNSET = object()
 Objects = dict[int, "weakref.ref[Any]"]  # by address
-unordered_tasks = asyncio.all_tasks
 set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
+
+
+class StandsForBase(ABCMeta):
+    """The type of a class that takes the name of its base during a step."""
+
+    def __instancecheck__(cls, instance: object) -> bool:
+        return cls.__subclasscheck__(type(instance))
+
+    def __subclasscheck__(cls, other: type) -> bool:
+        if cls is Future or cls is Task:
+            return issubclass(other, cls.__bases__[0])
+        return super().__subclasscheck__(other)
+
+
+# The classes of asyncio are written in C, and cannot be patched.
+class Future(asyncio.Future[Any], metaclass=StandsForBase):
+    def __hash__(self) -> int:
+        return 0
+
+
+class Task(asyncio.Task[Any], metaclass=StandsForBase):
+    def __init__(self, coro: Any, **options: Any) -> None:
+        # asyncio's weak set of all tasks takes the hash now. It has the tasks of every copy, and
+        # equal hashes would slow it down. But an eager task runs now too, and may use its own hash.
+        self.is_new = not options.get("eager_start")
+        super().__init__(coro, **options)
+        self.is_new = False
+
+    def __hash__(self) -> int:
+        return object.__hash__(self) if self.is_new else 0
 
 
 class ConstantHashes:
@@ -104,11 +133,14 @@ class ConstantHashes:
         created = self.current = self.created.setdefault(loop, {})
         for kind, name, _, method in patches:
             type.__setattr__(kind, name, method)
+        futures = vars(asyncio)["Future"], vars(asyncio)["Task"]
         try:
+            vars(asyncio).update(Future=Future, Task=Task)
             reassign(created, self.originals)
             yield
         finally:
             reassign(created, self.twins)
+            vars(asyncio).update(Future=futures[0], Task=futures[1])
             self.current = {}
             for kind, name, old, _ in patches:
                 if old is UNSET:
@@ -120,8 +152,21 @@ class ConstantHashes:
 def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:
     """Replace `asyncio.all_tasks`, which builds its result in the order of addresses."""
     tasks = {task for task in program._loop.unfinished_tasks().values() if not task.done()}
-    tasks.update(unordered_tasks(loop))  # those that were made without `create_task`
+    tasks.update(asyncio.tasks.all_tasks(loop))  # those that were made without `create_task`
     return tasks
+
+
+def as_completed(program: object, fs: Any, **options: Any) -> Any:
+    """Replace `asyncio.as_completed`, which starts coroutines in the order of their addresses."""
+    if not (asyncio.isfuture(fs) or asyncio.iscoroutine(fs)):  # else it reports the mistake
+        fs = [*map(asyncio.ensure_future, dict.fromkeys(fs))]
+    return asyncio.tasks.as_completed(fs, **options)
+
+
+ORDERED_FUNCTIONS: dict[str, Callable[..., Any]] = {
+    "asyncio.all_tasks": all_tasks,
+    "asyncio.as_completed": as_completed,
+}
 
 
 def reassign(objects: Objects, classes: dict[type, type]) -> None:

@@ -17,6 +17,7 @@ from .clock import NEVER, Clock, Instant
 from .describe import note_timer
 from .discarded import COPIES
 from .environment import own_finalizers
+from .hashes import Future, Task
 from .refusals import RefusingLoop, refusing
 from .sockets import Kernel, Socket
 
@@ -27,22 +28,6 @@ else:
 
 
 ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program retrieves them
-
-
-class Future(asyncio.Future[Any]):
-    def __hash__(self) -> int:
-        return 0  # a set of these must iterate alike in every copy, whatever their addresses
-
-
-class Task(asyncio.Task[Any]):
-    def __init__(self, coroutine: Any, **options: Any) -> None:
-        # asyncio's weak set of all tasks takes the hash now. It has the tasks of every copy.
-        self.is_new = True
-        super().__init__(coroutine, **options)
-        del self.is_new
-
-    def __hash__(self) -> int:
-        return object.__hash__(self) if hasattr(self, "is_new") else 0
 
 
 @contextmanager

@@ -20,7 +20,7 @@ from .clock import EPOCH, NEVER, Clock, StaleReading
 from .discarded import COPIES
 from .environment import ENVIRONMENT
 from .guards import ProgramGuards
-from .hashes import ConstantHashes, all_tasks
+from .hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .loop import Loop
 from .readers import READERS
 from .refusals import REFUSED_FUNCTIONS
@@ -62,7 +62,7 @@ class Program(Node):
     _is_program = True
     _readers = READERS
     _hashes = ConstantHashes
-    _builtin_stubs = ENVIRONMENT | REFUSED_FUNCTIONS | {"asyncio.all_tasks": all_tasks}
+    _builtin_stubs = ENVIRONMENT | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
     _program_guards = ProgramGuards
 
     def __init_subclass__(cls, **options: Any) -> None:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from roamcheck import Network, Program, check
+from roamcheck import ModelError, Network, Program, check
 
 pytestmark = pytest.mark.integration
 SUBCLASSES = []
@@ -103,3 +103,52 @@ def all_ended(node):
 def test_all_tasks():
     result = check(Network({"node": Supervisor()}, at_last=[all_ended]))
     assert {each.status for each in result.properties.values()} == {"holds"}
+
+
+class Waiter(Program):
+    overlaps = 0
+
+    def __init__(self, method):
+        self.method = method
+        self.ended = []
+
+    async def main(self):
+        await getattr(self, self.method)()
+
+    async def work(self, number, awaited=None):
+        await (asyncio.sleep(1) if awaited is None else awaited)
+        self.ended.append(number)
+
+    async def completed(self):
+        for awaited in asyncio.as_completed([*map(self.work, range(6))]):
+            await awaited
+
+    async def tasks(self):
+        for task in {asyncio.Task(asyncio.sleep(1, number)) for number in range(6)}:
+            self.ended.append(await task)
+
+    async def futures(self):
+        futures = [asyncio.Future() for _ in range(6)]
+        everything = asyncio.gather(*map(self.work, range(6), futures))
+        assert isinstance(everything, asyncio.Future)
+        assert isinstance(asyncio.current_task(), asyncio.Future)
+        assert not isinstance(everything, asyncio.Task)
+        await asyncio.sleep(1)
+        for future in set(futures):
+            future.set_result(None)
+        await everything
+
+    async def closures(self):
+        self.ended = [function() for function in {lambda n=n: n for n in range(200)}]
+
+
+@pytest.mark.parametrize("method", ["completed", "tasks", "futures"])
+def test_tasks_and_futures_however_they_are_made(method):
+    result = check(Network({"node": Waiter(method)}, at_last=[all_ended]))
+    assert {each.status for each in result.properties.values()} == {"holds"}
+    assert (asyncio.Future, asyncio.Task) == (asyncio.futures.Future, asyncio.tasks.Task)
+
+
+def test_an_order_that_cannot_be_fixed_is_refused():
+    with pytest.raises(ModelError, match="set of functions or other objects, use a list or a dict"):
+        check(Network({"node": Waiter("closures")}, at_last=[all_ended]))

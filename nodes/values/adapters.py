@@ -287,8 +287,13 @@ def read_generator(generator: Any) -> Iterable[Any]:
     if frame is None:
         return ()
     # These describe the frame itself, and are not values that the generator holds.
-    skipped = {id(part): part for part in (frame, frame.f_code, frame.f_locals)}
-    parts = [part for part in gc.get_referents(generator) if id(part) not in skipped]
+    code = frame.f_code
+    variables = frame.f_locals
+    parts = [
+        part
+        for part in gc.get_referents(generator)
+        if part is not frame and part is not code and part is not variables
+    ]
     # The exception being handled comes last. It changes from absent to None when any callee, even
     # a profile hook, catches one. The position fixes the stack's depth, so nothing is lost.
     while parts[-1] is None:

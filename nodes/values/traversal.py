@@ -304,7 +304,7 @@ class Freezer:
         names = tuple(attributes)
         options = self.options
         if options.ignore:
-            names = tuple([name for name in names if name.lstrip(".") not in options.ignore])
+            names = kept_names(names, tuple(options.ignore))
             # An object cannot be rebuilt from a form that omits some of its attributes.
             self.is_thawable &= len(names) == len(attributes)
         return shared_names(names, options.unordered), not (options.ignore or options.unordered)
@@ -376,6 +376,11 @@ def is_plain_mapping(layout: ClassLayout) -> bool:
 def are_names(keys: tuple[Any, ...]) -> bool:
     """Return whether the keys of a `__dict__` are strings that cannot be mistaken for slots."""
     return all(isinstance(key, str) and not key.startswith(".") for key in keys)
+
+
+@lru_cache(maxsize=4096)
+def kept_names(names: tuple[str, ...], ignore: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple([name for name in names if name.lstrip(".") not in ignore])
 
 
 @lru_cache(maxsize=4096)

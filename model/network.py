@@ -36,6 +36,7 @@ class DefaultBudget(int):
 
 
 DEFAULT_EARLY = DefaultBudget(0)
+DEFAULT_CONNECTIONS = DefaultBudget(1)  # programs have no limit
 
 
 class Move:
@@ -296,7 +297,8 @@ class Network:
     latency: float | tuple[float, float] | None = None  # seconds, max or (min, max): timed mode
     symmetric: Iterable[Collection[str]] = ()  # groups of interchangeable nodes
     every_step: Iterable[Property] = ()  # of (before, after), for each step that changes a node
-    connections: float = 1  # over TCP: the live connections that a node may have dialled to a peer
+    # Over TCP: the live connections that a node may have dialled to a peer.
+    connections: float = DEFAULT_CONNECTIONS
 
     if TYPE_CHECKING:  # FORMER_KEYWORDS. New fields go above, last: their order is public.
         _: KW_ONLY
@@ -329,4 +331,9 @@ class Network:
         return [node for node in nodes if isinstance(node, Blueprint)]
 
     def has_programs(self) -> bool:
-        return any(blueprint.kind._is_program for blueprint in self.blueprints())
+        return bool(self.program_names())
+
+    def program_names(self) -> tuple[str, ...]:
+        nodes = (item for nodes in self.initial_nodes() for item in nodes.items())
+        names = {n for n, node in nodes if isinstance(node, Blueprint) and node.kind._is_program}
+        return tuple(sorted(names, key=str))

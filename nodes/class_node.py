@@ -27,6 +27,7 @@ from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
 from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
+from .segments import Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .values.identity import attributes, canonical
 from .values.snapshot import Packet
@@ -188,6 +189,7 @@ class Effects(ABC):
     """
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
+    surroundings = Surroundings()
     references: Any  # the network's `References`, whose module imports this one
 
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:

@@ -32,7 +32,8 @@ from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
 from .view import Arrow, Row, Table, Topology, TraceView, truncate
 
-LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close"}  # by handler
+# By handler. A program's dial arrives through `receive`.
+LINK_LABELS = {"opened": "connect", "link_up": "accept", "link_down": "close", "receive": "dial"}
 
 
 class NetworkPagePresenter(PagePresenter):

@@ -30,6 +30,7 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.segments import Surroundings
 from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.references import References
@@ -60,6 +61,7 @@ class NodeDefinition(NamedTuple):
     packer: Packer
     guards: Guards
     observes_send_order: bool  # whether the order of sends to different nodes can matter
+    surroundings: Surroundings
     argument_guard: ArgumentGuard | None = None  # if other code holds a mutable argument too
 
     @property
@@ -111,6 +113,7 @@ class ScriptedCall(Effects):
         self.script = script
         self.references = definition.packer.references
         self.observes_send_order = definition.observes_send_order
+        self.surroundings = definition.surroundings
         self.widths: list[int] = []  # the number of options at each choice
         self.order_choices: set[int] = set()  # the positions of those that pick a set order
         # The iterations over sets for which an order was chosen; see `SetOrders.loops`.

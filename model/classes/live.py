@@ -70,6 +70,7 @@ class LiveCall(Effects):
         self.packer = live.definition.packer
         self.references = live.definition.references
         self.observes_send_order = live.observes_send_order
+        self.surroundings = live.definition.surroundings
         self.chooser = chooser
         self.script: list[int] = []
 

@@ -26,6 +26,7 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method
+from roamcheck.nodes.segments import Surroundings
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import sample_warning
 from roamcheck.nodes.values.snapshot import ObjectLayer
@@ -114,6 +115,7 @@ class ClassNodes:
             should_repeat=self.guards.should_repeat,
         )
         self.observes_send_order = observes_send_order(network)
+        self.surroundings = Surroundings(network.program_names(), network.transport == "tcp")
         self.findings = Findings(self.guards)  # warnings shared with other processes
 
     def validate_class(self, kind: type[Node], *earlier: type[Node]) -> list[str]:
@@ -169,6 +171,7 @@ class ClassNodes:
             packer=self.packer,
             guards=self.guards,
             observes_send_order=self.observes_send_order,
+            surroundings=self.surroundings,
             argument_guard=self.shared_arguments.of_node(blueprint),
         )
 

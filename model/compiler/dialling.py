@@ -15,6 +15,7 @@ from typing import Any
 from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.interface import Close, Open
+from roamcheck.nodes.segments import Post
 
 from .channels import payload, with_payload
 
@@ -81,7 +82,7 @@ def make_requests(sends: Sequence[Open | Close], connections: float) -> list[Req
 
 def entry_of(send: Dial) -> Any:
     """Return a send as a request holds it."""
-    is_plain = send.connection is None if isinstance(send, Close) else isinstance(send, Open)
+    is_plain = send.connection is None if isinstance(send, Close) else type(send) is Open
     return send.other if is_plain else send
 
 
@@ -132,6 +133,8 @@ def is_repeat(queue: Queue, request: Request, connections: float) -> bool:
     peers = set(peers_of(request))
     related = [payload(other) for other in queue if not peers.isdisjoint(peers_of(other))]
     closes, opens, _ = parts_of(request)
+    if any(isinstance(each, Post) for each in opens):  # a program means each one
+        return False
     # A connection can be closed only once, whatever is requested in between.
     if not opens and all(isinstance(each, Close) and each.connection != DIALLED for each in closes):
         return request in related

@@ -212,7 +212,8 @@ class NetworkCompiler(NetworkLayout):
             if not queue:
                 return idle
             # Assume that each link that the first request names may both close and open.
-            links = [(node, peer) for peer in peers_of(queue[0])]
+            candidates = queue if node in self.programs else queue[:1]  # see `StreamExecution`
+            links = [(node, peer) for request in candidates for peer in peers_of(request)]
             reads, appends = self.change_accesses(Change(falls=links, opens=links))
             return self.factory.footprint(([requests, *reads], appends))
 

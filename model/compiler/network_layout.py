@@ -120,6 +120,16 @@ class NetworkLayout(NodeLayout):
         opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
         closed = [(walk.who, walk.leaves) for walk in walks if walk.leaves]
         has_function_moves = not all(isinstance(move, Move) for move in moves)
+        # Over TCP, a program has no links but those of its sockets.
+        if net.transport == "tcp":
+            self.programs = frozenset(name for name in nodes if is_program(nodes[name]))
+            links = [link for link in links if self.programs.isdisjoint(link)]
+            has_dialling = has_dialling or bool(self.programs)
+            for walk in walks:
+                if not self.programs.isdisjoint(nodes_of_move(walk)):
+                    raise ModelError(
+                        f"{walk}: a Program makes its own connections; use disconnects or Partition"
+                    )
         # This ignores `has_dialling`, which `run` always sets, so that all commands refuse alike.
         self.require_possible_keys(
             adjacency(nodes, all_links if has_function_moves else [*links, *opened])
@@ -260,7 +270,7 @@ class NetworkLayout(NodeLayout):
         """Return whether a node shows any sign of opening links. Only a search could be sure."""
         handles_links = any(self.has_handler(name, event) for event in DIAL_EVENTS)
         mentions = self.mentions(name)
-        return handles_links or "open" in mentions or "Open" in mentions
+        return handles_links or name in self.programs or "open" in mentions or "Open" in mentions
 
     # ---- initial states --------------------------------------------------------------------------
 
@@ -618,6 +628,10 @@ def change_key(change: object) -> str:
     # Injected messages keep their order per receiver. The remaining parts are sorted.
     tells = FIFO.normalize(parts.pop("tells"), False)
     return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
+
+
+def is_program(node: object) -> bool:
+    return getattr(node_class(node), "_is_program", False)
 
 
 def nodes_of_move(move: Any) -> Iterator[str]:

@@ -39,7 +39,7 @@ ACTION_KEYS: Final[Mapping[str, tuple[str, ...]]] = {  # the required keys for e
     "end": (),
 }
 RAISED = "x-roamcheck-raised"  # a remark with the traceback of a handler that raised
-UNLOGGED_EVENTS = ("noted", "sent", "arrived", "reset_timer", "discarded", "directed")
+UNLOGGED_EVENTS = ("noted", "sent", "arrived", "reset_timer", "discarded", "directed", "served")
 CONNECTION_HANDLERS: Final = {  # the handler of each event that may have a `connection`
     "take": "receive",
     "joined": "link_up",

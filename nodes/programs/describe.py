@@ -15,12 +15,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.segments import Segment
+
 from .discarded import COPIES
 from .frames import Place, place_in, running_frames, suspended_frames
 from .waits import Wait, Waits
 
 MAX_BYTES = 48  # characters of one payload
 TAIL = 12  # of those, from its end
+SEGMENT_TEXTS = {
+    "confirm": "a new connection",
+    "unwanted": "a reset for its write",
+    "undeliverable": "port unreachable",
+}
 
 
 class Timer(NamedTuple):
@@ -113,16 +120,15 @@ class Witness:
 
 def segment_text(message: object) -> str | None:
     """Describe a message of the virtual kernel; return None for any other."""
-    match message:
-        case "data", _, _, bytes(data):
-            return bytes_text(data)
-        case "udp", _, port, bytes(data):
-            return f"datagram {bytes_text(data)} for port {port}"
-        case "connect", _, _, port:
-            return f"connect to port {port}"
-        case (("accept" | "close" | "eof") as kind, _, _):
-            return kind
-    return None
+    if not isinstance(message, Segment):
+        return None
+    if message.kind == "data":
+        return bytes_text(message.data)
+    if message.kind.endswith("datagram"):
+        return f"datagram {bytes_text(message.data)} for port {message.target}"
+    if message.kind == "connect":
+        return f"connect to port {message.target}"
+    return SEGMENT_TEXTS.get(message.kind, message.kind)
 
 
 def bytes_text(data: bytes) -> str:

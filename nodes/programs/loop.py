@@ -6,7 +6,7 @@ import asyncio
 import gc
 import socket
 import sys
-from collections.abc import Callable, Coroutine, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from contextvars import Context
 from typing import TYPE_CHECKING, Any
@@ -17,9 +17,10 @@ from .clock import NEVER, Clock, Instant
 from .describe import note_timer
 from .discarded import COPIES
 from .environment import own_finalizers
+from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .refusals import RefusingLoop, refusing
-from .sockets import Kernel, Socket
+from .sockets import STAND_INS, Kernel
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
     SelectorLoop = Any
@@ -58,10 +59,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     the program retrieves their exception.
     """
 
-    def __init__(self, name: str, clock: Clock) -> None:
-        self.kernel = Kernel(name)
+    def __init__(self, kernel: Kernel, clock: Clock) -> None:
+        self.kernel = kernel
         self.clock = clock
-        self.hosts: Mapping[str, str] = {}
         self.errors: list[BaseException] = []
         self.failed: list[asyncio.Task[Any]] = []
         self.main: asyncio.Task[Any] | None = None  # until it ends
@@ -86,17 +86,17 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def running(self, effects: Effects) -> Iterator[None]:
         """Make this the running loop, in place of any that the checker's caller runs."""
         hooks = sys.get_asyncgen_hooks()
-        real_socket = socket.socket
+        originals = {name: getattr(socket, name) for name in STAND_INS}
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
-        socket.socket = Socket  # type: ignore[misc, assignment]
+        vars(socket).update(STAND_INS)
         sys.set_asyncgen_hooks(None, self._asyncgen_finalizer_hook)
         try:
             with as_running_loop(self), refusing(effects), own_finalizers(self.finalizers):
                 yield
         finally:
             sys.set_asyncgen_hooks(*hooks)
-            socket.socket = real_socket  # type: ignore[misc]
+            vars(socket).update(originals)
             if was_collecting:
                 gc.enable()
 
@@ -157,6 +157,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
             task = Task(coro, loop=self, name=name or "Task", **options)
         else:
             task = super().create_task(coro, name=name or "Task", **options)
+        note_handler(task, sys._getframe(1))
         self.watch(task)
         return task
 
@@ -180,6 +181,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                     task.result()
                 except BaseException as escaped:  # even a cancellation, as under `asyncio.run`
                     self.errors.append(escaped)
+            elif is_hang_up(task):
+                excuse(task)
             elif isinstance(error, Exception) and not isinstance(error, ALWAYS_FATAL):
                 self.failed.append(task)
             elif error is not None:
@@ -199,24 +202,15 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         # The finalizer of a future reports with that key. Only the exceptions of tasks count.
         is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
+        if is_excused(context):
+            return
         if "exception" in context and not is_finalizer and asyncio._get_running_loop() is self:
             self.errors.append(context["exception"])
 
     # ---- names -----------------------------------------------------------------------------------
 
-    async def getaddrinfo(
-        self,
-        host: str | bytes | None,
-        port: Any,
-        *,
-        family: int = 0,
-        type: int = 0,
-        proto: int = 0,
-        flags: int = 0,
-    ) -> list[tuple[Any, ...]]:
-        name = host.decode() if isinstance(host, bytes) else host or ""  # anyio passes bytes
-        address = self.hosts.get(name, name) or self.kernel.name, int(port or 0)
-        return [(family or socket.AF_INET, type or socket.SOCK_STREAM, proto, "", address)]
+    async def getaddrinfo(self, host: Any, port: Any, **options: int) -> list[Any]:
+        return self.kernel.resolver.getaddrinfo(host, port, **options)
 
-    async def _ensure_resolved(self, address: Any, *, loop: object, **options: int) -> Any:
-        return await self.getaddrinfo(*address[:2], **options)
+    async def getnameinfo(self, sockaddr: Any, flags: int = 0) -> tuple[str, str]:
+        return self.kernel.resolver.getnameinfo(sockaddr, flags)

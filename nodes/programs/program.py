@@ -14,7 +14,7 @@ from typing import Any, ClassVar, TypeVar
 
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.handlers import HANDLERS, MAY_BRANCH, has_method
+from roamcheck.nodes.handlers import HANDLERS, has_method
 
 from .clock import EPOCH, NEVER, Clock, StaleReading
 from .discarded import COPIES
@@ -25,6 +25,7 @@ from .loop import Loop
 from .readers import READERS
 from .refusals import REFUSED_FUNCTIONS
 from .settings import changed_setting, setting_errors, settings_of
+from .sockets import Kernel
 
 T = TypeVar("T")
 MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
@@ -87,15 +88,15 @@ class Program(Node):
         if crashed is not None:
             remains.earlier_lives.append((crashed, remains.tasks))
             remains.tasks = {}
-        self._loop = loop = Loop(self.name, Clock([EPOCH, None, 0, inf, None]))
-        loop.kernel.initial_link = 0 if crashed is None else "down"
+        kernel = Kernel(self.name, effects.surroundings)
+        self._loop = loop = Loop(kernel, Clock([EPOCH, None, 0, inf, None]))
         with loop.running(effects), effects.references.hashes.applied(loop):
             result = loop.context.run(run_init)
         for error in setting_errors(self):
             effects.refuse(error)
         self._settings = settings = settings_of(self)
         self._overlaps = settings.overlaps  # what is left of that budget
-        loop.hosts = settings.hosts
+        loop.kernel.set_hosts(settings.hosts, effects)
         loop.clock[2:] = self.memory, settings.horizon or inf, settings.tick and EPOCH
         return result
 
@@ -123,18 +124,6 @@ class Program(Node):
         else:
             self._step(advance)
 
-    def opened(self, other: str, instead_of: str | None, *, connection: int) -> None:
-        self._step(partial(self._loop.kernel.link_up, other, connection))
-
-    def link_up(self, other: str, *, connection: int) -> None:
-        self._step(partial(self._loop.kernel.link_up, other, connection))
-
-    def open_failed(self, other: str) -> None:
-        self._step(partial(self._loop.kernel.open_failed, other))
-
-    def link_down(self, other: str, *, connection: int) -> None:
-        self._step(partial(self._loop.kernel.link_down, other, connection))
-
     # ---- steps -----------------------------------------------------------------------------------
 
     def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
@@ -143,7 +132,7 @@ class Program(Node):
         deadline = loop.deadline()
         with loop.running(effects), effects.references.hashes.applied(loop):
             loop.context.run(apply_input)
-            self._iterate(effects, may_pause and effects.event in MAY_BRANCH)
+            self._iterate(effects, may_pause)
         loop.report_lost_tasks(self)
         for error in loop.errors:
             if isinstance(error, StaleReading):
@@ -151,7 +140,7 @@ class Program(Node):
             raise error
         if name := changed_setting(self, self._settings):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
-        self._send_output()
+        loop.kernel.flush(effects)
         self._set_timers(effects, deadline)
 
     def _iterate(self, effects: Effects, may_pause: bool) -> None:
@@ -165,22 +154,11 @@ class Program(Node):
                 break
             loop.iterate()
 
-    # These name `Node`, since a program may have a `send` or an `open` of its own.
-    def _send_output(self) -> None:
-        kernel = self._loop.kernel
-        for peer, message in kernel.outbox:
-            if message is None:
-                Node.open(self, peer)
-            else:
-                Node.send(self, peer, message)
-        kernel.outbox.clear()
-        kernel.normalize()
-
+    # This names `Node`, since a program may have a `set_timer` of its own.
     def _set_timers(self, effects: Effects, earlier_deadline: float) -> None:
         loop = self._loop
         name = "patient" if self.patient else "clock"
         if not loop.is_busy():
-            loop.kernel.woken.clear()
             Node.cancel_timer(self, BUSY)
         elif BUSY not in effects.timers:
             Node.set_timer(self, BUSY, (0, self.tick or 1))

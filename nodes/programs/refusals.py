@@ -58,7 +58,7 @@ EVENTS = {
 }
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
-    **dict.fromkeys(("os.pipe", "socket.socketpair"), PIPE),
+    "os.pipe": PIPE,
     **dict.fromkeys(("ssl.SSLContext.wrap_bio", "ssl.SSLContext.wrap_socket"), TLS),
     # An executor that has an idle thread starts none.
     "concurrent.futures.ThreadPoolExecutor.submit": THREAD,

@@ -70,7 +70,7 @@ def peer_of(holder: Any) -> str | None:
     for name in ("_transport", "transport", "_sock"):
         holder = attributes(holder).get(name) or holder
     peer = getattr(holder, "peer", None) if type(holder).__name__ == "Socket" else None
-    return str(peer[0]) if peer else None
+    return holder.kernel.resolver.node_at(peer[0]) or peer[0] if peer else None
 
 
 def joined(words: Iterable[str]) -> str:

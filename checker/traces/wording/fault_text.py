@@ -31,6 +31,7 @@ from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import Close, NodeState
+from roamcheck.nodes.segments import Post
 
 from .changes import SlotChange, display_value
 
@@ -115,6 +116,8 @@ def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
     unaware = {end[:2] for ends in opened_connections(step) for end in ends if end[2] < 0}
     # Each handler call is (node, handler, arguments), and its first argument is the peer.
     for name, event, arguments in step.events:
+        if event == "served":
+            yield served_phrase(step, node, *arguments)
         if event == "link_up" and (node, name) in unaware:
             yield f"dials {name}, which accepts before {node} has the answer"
         if name != node or event not in DIAL_VERBS:
@@ -127,6 +130,20 @@ def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
             yield f"connects to {peer}, which has yet to accept"
         else:
             yield f"{DIAL_VERBS[event]} {peer}"
+
+
+def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
+    """Describe how a program's request is served."""
+    peer = request.other
+    if isinstance(request, Close):
+        assert request.connection is not None
+        name = step.names_before.name(node, peer, request.connection)
+        return f"closes connection {name} to {peer}"
+    receivers = [name for name, event, _ in step.events if event == "receive"]
+    address = f"{peer}:{request.segment.target}"
+    if request.segment.kind == "connect":
+        return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
+    return f"{'delivers' if receivers else 'loses'} its datagram to {address}"
 
 
 def is_one_way(step: TraceStep) -> bool:

@@ -134,23 +134,25 @@ class ConnectionExecution(StepExecution):
         because the remaining connections change lanes.
         """
         directions = []
-        contents = []
+        options = []
         for connection in ending:
-            sent, received = self.vacate_lanes(connection)
-            directions.append(connection)
-            contents.append(sent)
-            if not has_left:
-                directions.append(connection.reversed())
-                contents.append(received)
-        prefixes = [
-            [messages] if is_graceful else [messages[:n] for n in range(len(messages), -1, -1)]
-            for messages in contents
-        ]
-        for survivors in product(*prefixes):
+            sides = [connection] if has_left else [connection, connection.reversed()]
+            for side, messages in zip(sides, self.vacate_lanes(connection), strict=False):
+                directions.append((side.node, side.other))
+                options.append(self.remnants(side, messages, has_left, is_graceful))
+        for survivors in product(*options):
             branch = self.fork()
-            for (u, v, _, number), messages in zip(directions, survivors, strict=True):
-                branch.set_ended(u, v, [*branch.values["ended", u, v], Ended(number, messages)])
+            for (u, v), ended in zip(directions, survivors, strict=True):
+                branch.set_ended(u, v, [*branch.values["ended", u, v], ended])
             yield branch
+
+    def remnants(
+        self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
+    ) -> list[Ended]:
+        """Return what may remain of the messages that `side.node` had in flight."""
+        shortest = len(messages) if is_graceful else 0
+        lengths = range(len(messages), shortest - 1, -1)
+        return [Ended(side.peer_number, messages[:length]) for length in lengths]
 
     def vacate_lanes(self, connection: Connection) -> list[tuple[object, ...]]:
         """Mark both ends as ended. Return what the first node, then the other, had in flight."""
@@ -205,10 +207,11 @@ class ConnectionExecution(StepExecution):
         elif not self.is_live(node, other) and number not in [e.number for e in ended[:-1]]:
             self.set_ends(node, other, ())
 
-    def notice(self, node: str, other: str, connection: Ended) -> None:
-        """Call `link_down` for an ended connection."""
+    def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
+        """Call `link_down` for an ended connection, and yield each resulting branch."""
         self.release(node, other, connection.number)
         self.call(node, "link_down", other, connection=connection.number)
+        yield self
 
     def numbers(self, node: str, other: str) -> list[int]:
         """Return the numbers of the node's live connections, then those of its ended ones."""

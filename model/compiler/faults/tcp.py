@@ -40,29 +40,39 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any
 
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.channels import Arrival, End, Ended, is_overdue, payload
 from roamcheck.model.compiler.dialling import Request, is_repeat, sends_of
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slot
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import BranchLimitExceeded, SlotValues, StepFactory
-from roamcheck.model.interface import Disabled, Step, StepKind, Value
-from roamcheck.model.network import ALL, Change, Network
+from roamcheck.model.interface import Disabled, Predicate, Step, StepKind, Value
+from roamcheck.model.network import ALL, Change, DefaultBudget, Network
 from roamcheck.nodes.interface import Close
+from roamcheck.nodes.violation import Violation
 
 from .base import Append, Fault
 from .connections import LANES
 from .dials import TcpExecution
 from .disconnects import cut_accesses
+from .streams import StreamExecution
 
 CONNECTIONS = "connections between two nodes"  # a key of the branch limits
+
+
+def program_limit(net: Network) -> float:
+    """Return how many connections two programs may have: any number, unless the user says."""
+    return ALL if isinstance(net.connections, DefaultBudget) else net.connections
 
 
 class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
-        layout.execution_class = TcpExecution
-        layout.lanes = layout.branch_limits.get(LANES, 1)
+        self.execution_class = StreamExecution if layout.programs else TcpExecution
+        layout.execution_class = self.execution_class
+        # A program names its connections, which needs the slots of several lanes.
+        layout.lanes = max(layout.branch_limits.get(LANES, 1), 2 if layout.programs else 1)
         # Each pair of nodes that can ever be connected: once in `links`, both ways below.
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
@@ -75,6 +85,9 @@ class Tcp(Fault):
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+        if net.has_programs():
+            count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"
+            return f"a TCP connection for each socket ({count} between two programs)"
         limit = "any number" if net.connections == ALL else f"at most {int(net.connections)}"
         return f"TCP connections, which may overlap ({limit} dialled per peer)"
 
@@ -93,6 +106,18 @@ class Tcp(Fault):
                 slots |= dict.fromkeys(self.layout.lane_slots((u, v))[1:], ())
         return slots
 
+    def add_bounds(self, bounds: StateConstraints) -> None:
+        """Bound the connections between two programs, whose dials are never dropped."""
+        limit = program_limit(self.net)
+
+        def check(values: tuple[Any, ...]) -> Violation | None:
+            return OUTSIDE_CONSTRAINT if len(values[0]) > limit else None
+
+        for u, v in self.directions if limit < ALL else ():
+            if u in self.layout.programs and v in self.layout.programs:
+                predicate = Predicate((self.layout.slot["ends", u, v],), check)
+                bounds.add(f"connections={limit}", [predicate], f"{min(u, v)}–{max(u, v)}")
+
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the connection slots that a step must read to act on the direction from u to v.
 
@@ -109,7 +134,9 @@ class Tcp(Fault):
             case "deliver":
                 return [("live", v, u), ("ends", u, v)]
             case "observe":
-                return [("ended", u, v), ("blocked", u, v), *self.layout.lane_slots((u, v))[1:]]
+                requests = [("wish", u, "")] if u in self.layout.programs else []
+                lanes = self.layout.lane_slots((u, v))[1:]
+                return [("ended", u, v), ("blocked", u, v), *lanes, *requests]
             case "relink":
                 openings = [("opening", peer, u) for peer in peers]
                 return [*self.direction_slots(u, v), ("wish", u, ""), *openings]
@@ -176,7 +203,7 @@ class Tcp(Fault):
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
         """End all connections between two nodes if a partition blocks either direction."""
-        execution = TcpExecution(self.layout, slots)
+        execution = self.execution_class(self.layout, slots)
         if not slots.get(("blocked", a, b)) and not slots.get(("blocked", b, a)):
             yield Disabled(f"a partition separates {a} and {b}")
         elif not execution.connections(a, b):
@@ -191,7 +218,7 @@ class Tcp(Fault):
         def deliver(slots: SlotValues, item: Any) -> Iterable[Outcome | Disabled]:
             if isinstance(arrival := factory.arrive(slots, channel, item, lane=lane), Disabled):
                 return [arrival]
-            return factory.receive(TcpExecution(self.layout, slots), channel, arrival)
+            return factory.receive(self.execution_class(self.layout, slots), channel, arrival)
 
         reads, appends = self.layout.handler_accesses(v)
         accesses = [*reads, *self.layout.fault_reads("deliver", channel)], appends
@@ -211,7 +238,7 @@ class Tcp(Fault):
             if not slots[queue]:
                 yield idle
             for item in slots[queue]:
-                execution = TcpExecution(self.layout, slots)
+                execution = self.execution_class(self.layout, slots)
                 execution.values[queue] = tuple(each for each in slots[queue] if each is not item)
                 execution.learn(v, u, payload(item))
                 yield execution.outcome(payload(item).number, is_overdue(item))
@@ -253,7 +280,7 @@ class Tcp(Fault):
             if isinstance(arrival, Disabled):
                 yield arrival
             else:
-                execution = TcpExecution(self.layout, slots)
+                execution = self.execution_class(self.layout, slots)
                 execution.take_message(channel, ended)
                 yield from factory.receive(execution, channel, arrival)
 
@@ -263,9 +290,8 @@ class Tcp(Fault):
             elif ended.messages and not slots.get(("blocked", u, v)):
                 yield Disabled(f"{v} has read what remains on its connection {number} to {u}")
             else:
-                execution = TcpExecution(self.layout, slots)
-                execution.notice(v, u, ended)
-                yield execution.outcome()
+                execution = self.execution_class(self.layout, slots)
+                yield from (after.outcome() for after in execution.notice(v, u, ended))
 
         reads, appends = self.layout.handler_accesses(v)
         if self.layout.lanes > 1:  # noticing an end cancels a pending `Close`

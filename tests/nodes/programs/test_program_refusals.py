@@ -23,7 +23,7 @@ FORBIDDEN = [
     ("os.system('')", "os.system", "subprocesses"),
     ("await asyncio.create_subprocess_shell('')", "asyncio.create_subprocess_shell", "subproc"),
     ("os.pipe()", "os.pipe", "pipes"),
-    ("socket.socketpair()", "socket.socketpair", "pipes"),
+    ("socket.socket(socket.AF_UNIX)", "socket.socket", "pipes"),
     ("await loop.connect_read_pipe(None, None)", "loop.connect_read_pipe", "pipes"),
     ("await asyncio.open_connection('subject', 1, ssl=True)", "asyncio.open_connection", "TLS"),
     ("await asyncio.start_server(int, port=1, ssl=True)", "asyncio.start_server", "TLS"),
@@ -98,7 +98,7 @@ def test_a_stub_admits_a_refused_function(tmp_path):
         "Native().connect(ADDRESS)",
         "list(map(EARLY.connect, [EARLY()], [ADDRESS]))",
         "socket.create_connection(ADDRESS)",
-        "socket.getaddrinfo(*ADDRESS)",
+        "_socket.getaddrinfo(*ADDRESS)",
     ],
 )
 def test_no_real_socket_is_opened(call, listener, tmp_path):

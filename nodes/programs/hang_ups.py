@@ -1,0 +1,36 @@
+"""The one exception of a task that is no failure: its client has hung up.
+
+A client that closes its socket with data unread resets the connection. On the server, the read of
+that connection's handler then raises, which asyncio logs before it serves the others. Nearly every
+handler of `start_server` ends like that at times. The execution goes on, and is checked as usual.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from types import FrameType
+from typing import Any
+
+STARTS_HANDLER = asyncio.StreamReaderProtocol.connection_made.__code__
+
+
+def note_handler(task: Any, creator: FrameType) -> None:
+    """If a task is the handler of a connection, let it remember which."""
+    if creator.f_code is STARTS_HANDLER:
+        task.own_reader = creator.f_locals["self"]._stream_reader
+
+
+def is_hang_up(task: Any) -> bool:
+    """Return whether a handler has ended because its own client has closed the connection."""
+    error = task._exception
+    reader = getattr(task, "own_reader", None)
+    return reader is not None and reader.exception() is error and hasattr(error, "is_hang_up")
+
+
+def excuse(task: Any) -> None:
+    task.exception().is_excused = True  # this retrieves it, so its finalizer reports nothing
+
+
+def is_excused(context: dict[str, Any]) -> bool:
+    """Return whether this is the report that newer Pythons make of an excused handler."""
+    return "transport" in context and hasattr(context.get("exception"), "is_excused")

@@ -1,0 +1,60 @@
+"""What the sockets of programs send each other. The compiler needs this without asyncio."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
+
+from .sends import Open
+
+Kind = Literal[
+    # The handshake. A dial gets exactly one of the three answers.
+    "connect",
+    "accept",
+    "refuse",
+    "no answer",
+    "confirm",  # the third segment, after which the listener can accept the connection
+    # An open connection.
+    "data",
+    "eof",  # the sender writes no more, but still reads
+    "unwanted",  # data has reached a socket that is closed
+    "reset",
+    # The network says how a connection has ended.
+    "close",
+    "disconnect",
+    "crash",
+    "timeout",
+    # UDP.
+    "datagram",
+    "connected datagram",  # its sender can be told that it is "undeliverable"
+    "undeliverable",
+]
+ANSWERS = ("accept", "refuse", "no answer")
+ENDINGS = ("close", "disconnect", "crash", "timeout")
+
+
+@dataclass(frozen=True, slots=True)
+class Segment:
+    """A message between two kernels. The ports are 0 where the connection implies them."""
+
+    kind: Kind
+    data: bytes = b""
+    source: int = 0
+    target: int = 0
+
+    def reply(self, kind: Kind) -> Segment:
+        return Segment(kind, source=self.target, target=self.source)
+
+
+@dataclass(frozen=True, slots=True)
+class Post(Open):
+    """A request to deliver a segment for which there is no connection: "connect", or a datagram."""
+
+    segment: Segment
+
+
+class Surroundings(NamedTuple):
+    """What a kernel knows of its network."""
+
+    programs: tuple[str, ...] = ()  # the names of the nodes that have sockets, sorted
+    is_tcp: bool = False

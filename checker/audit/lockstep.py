@@ -65,6 +65,8 @@ NO_CLAIMS = Claims(properties=(), found_exception=True)
 class Lockstep:
     """Compares `executor` with `tables`, and its properties with their `memos`."""
 
+    base_steps = 160  # the default budget after a short search: about 50 ms
+
     def __init__(
         self, executor: Executor, tables: MemoTables, memos: PredicateMemos, claims: Claims
     ) -> None:

@@ -8,7 +8,7 @@ from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.live.executor import Unrepeatable
 from roamcheck.checker.live.networks import NetworkExecutor
-from roamcheck.checker.live.structure import Comparison, Difference, short
+from roamcheck.checker.live.structure import Comparison, Difference, shape_of, short
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
@@ -26,6 +26,7 @@ class NetworkLockstep(Lockstep):
     """`compiler` is the one that built the search's model."""
 
     executor: NetworkExecutor
+    shapes = staticmethod(shape_of)
 
     def __init__(
         self,
@@ -108,7 +109,8 @@ class NetworkLockstep(Lockstep):
             return Difference(name, "has not raised", "has raised an exception")
         if snapshot not in self.thawed:
             self.thawed[snapshot] = self.searched(name, snapshot.restore)
-        comparison = Comparison(live.live.definition.kind.ignore, has_order=not snapshot.is_merged)
+        ignore = live.live.definition.kind.ignore
+        comparison = Comparison(ignore, has_order=not snapshot.is_merged, shapes=self.shapes)
         found = comparison.difference(name, live.restore(), self.thawed[snapshot])
         if found is not None:
             return found

@@ -19,20 +19,19 @@ from roamcheck.model.interface import Model
 from .lockstep import MAX_LENGTH, Claims, Lockstep
 from .report import Audit, Disagreement
 
-BASE_STEPS = 160  # about 50 ms
 PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
 MIN_STEPS = 40  # a search that has wrongly merged states has small counts
 DISAGREES = "the audit disagrees with the search"
 
 
-def default_budget(stats: Stats, model: Model) -> int:
+def default_budget(stats: Stats, model: Model, base_steps: int = Lockstep.base_steps) -> int:
     """Return a number of steps that costs about 50 ms, or a twentieth of a longer search.
 
     It depends on counts alone, so that a result is repeatable. Larger searches are faster per
     transition, hence the root.
     """
     predicates = sum(len(prop.predicates) for prop in model.properties)
-    affordable = max(BASE_STEPS, isqrt(stats.transitions) // 3)
+    affordable = max(base_steps, isqrt(stats.transitions) // 3)
     affordable = affordable * PREDICATES_PER_STEP // max(predicates, PREDICATES_PER_STEP)
     return max(MIN_STEPS, min(affordable, MIN_STEPS + 2 * stats.transitions))
 
@@ -65,7 +64,7 @@ def audited(
             return result
         # Twice the depth of the search, because a random walk takes detours.
         max_length = min(2 * result.stats.depth + 10, MAX_LENGTH)
-        steps = budget or default_budget(result.stats, lockstep.model)
+        steps = budget or default_budget(result.stats, lockstep.model, lockstep.base_steps)
         # One collection would walk all that the search has stored, and cost more than the audit.
         with nullcontext() if budget else gc_disabled(may_collect=False):
             found = lockstep.run(steps, max_length)

@@ -113,6 +113,7 @@ class Shape(NamedTuple):
     derived: frozenset[str]  # attributes that are caches
     is_mutable: bool  # whether it matters which references share an instance
     is_value: bool  # a standard class such as `date`, whose `==` is the best test
+    has_attributes: bool = True  # False if the readers give all that counts
 
 
 @class_cache
@@ -127,7 +128,6 @@ def shape_of(kind: Any) -> Shape:
     has_value = kind.__hash__ not in (None, object.__hash__)
     # The `==` of a bound method or a weak reference compares the address of another object.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
-    is_value = is_value and not str(kind.__module__).startswith("asyncio.")  # nor is a handle
     cached = (name for name, member in members if isinstance(member, cached_property))
     return Shape(
         container=container,
@@ -146,7 +146,7 @@ def is_pure_class(kind: type) -> bool:
 def parts_of(value: Any, shape: Shape) -> dict[str, Any]:
     """Return an object's attributes, without running any of its code."""
     parts = {}
-    if type(value).__dictoffset__:
+    if shape.has_attributes and type(value).__dictoffset__:
         with suppress(AttributeError):
             parts = dict(object.__getattribute__(value, "__dict__"))
     for name, slot in shape.slots:
@@ -162,11 +162,17 @@ class Comparison:
 
     `ignore` names attributes to skip at any depth. With `has_order`, the order of dicts counts.
     With `has_sharing`, two references to one mutable object differ from two equal objects.
+    `shapes` tells how to take each class apart.
     """
 
     def __init__(
-        self, ignore: Collection[str] = (), has_order: bool = True, has_sharing: bool = True
+        self,
+        ignore: Collection[str] = (),
+        has_order: bool = True,
+        has_sharing: bool = True,
+        shapes: Callable[[Any], Shape] = shape_of,
     ) -> None:
+        self.shapes = shapes
         self.ignore = ignore
         self.has_order = has_order
         self.has_sharing = has_sharing
@@ -193,7 +199,7 @@ class Comparison:
             if (id(left), id(right)) in self.met:
                 continue
             self.met[id(left), id(right)] = pair
-            shape = shape_of(kind)
+            shape = self.shapes(kind)
             if shape.is_mutable and self.has_sharing and (found := self.sharing(pair)):
                 return found
             if not self.expand(pair, shape, queue):
@@ -216,9 +222,6 @@ class Comparison:
         """Queue the parts of two objects of one class. Return False if they visibly differ."""
         path, left, right = pair
         base = shape.container
-        # A program's clock and its readings count only by their distance from now.
-        if type(left).__module__ == "roamcheck.nodes.programs.clock" and hasattr(left, "compared"):
-            return bool(left.compared() == right.compared())
         if base in SEQUENCES:
             if base.__len__(left) != base.__len__(right):
                 return False
@@ -277,7 +280,7 @@ class Comparison:
 
     def matches(self, member: Any, candidates: Iterable[Any]) -> Iterator[int]:
         for position, candidate in enumerate(candidates):
-            trial = Comparison(self.ignore, self.has_order, has_sharing=False)
+            trial = Comparison(self.ignore, self.has_order, has_sharing=False, shapes=self.shapes)
             trial.met = dict(self.met)  # a member may refer back to its owner
             if trial.difference("", member, candidate) is None:
                 yield position

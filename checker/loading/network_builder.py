@@ -350,7 +350,12 @@ class NetworkBuilder(ModelBuilder):
         # New tables are still filled from the search's frozen nodes and memoized handler calls.
         tables = MemoTables(model) if search is None else search
         memos = PredicateMemos(tables.values) if search is None else search.predicates
-        return NetworkLockstep(self.executor(Random(SEED)), tables, memos, claims, self.compiler)
+        kind = NetworkLockstep
+        if self.system.network.has_programs():
+            from roamcheck.checker.audit.program_lockstep import ProgramLockstep  # imports asyncio
+
+            kind = ProgramLockstep
+        return kind(self.executor(Random(SEED)), tables, memos, claims, self.compiler)
 
     def library_hashes(self) -> dict[str, str]:
         """Return a hash of each installed package that the class nodes use, by name."""

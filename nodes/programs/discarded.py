@@ -51,14 +51,25 @@ class Copies:
         self.held: dict[int, tuple[object, Remains]] = {}  # by the copy's address
         self.survivors = 0  # of the last collection
         self.old_survivors = 0  # of the last full one
+        self.is_paused = False
 
     def hold(self, program: object) -> Remains:
         if id(program) not in self.held:
             self.held[id(program)] = program, Remains()
         return self.held[id(program)][1]
 
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Let no collection become due, for a caller that keeps copies running side by side."""
+        was_paused = self.is_paused
+        self.is_paused = True
+        try:
+            yield
+        finally:
+            self.is_paused = was_paused
+
     def collect_if_due(self) -> None:
-        if len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
+        if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
             # A survivor joins the oldest generation, whose collection visits the whole heap.
             self.collect(is_full=self.survivors > 2 * (self.old_survivors + COPIES_PER_COLLECTION))
 

@@ -231,6 +231,8 @@ def simulate_system(
     require_integer("runs", runs or 0, 1)
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
+    # The model says in which order a program's timers fire, but not after how many seconds.
+    system.refuse_programs("`simulate`", "use `search` to sample its executions")
     # A single run needs no limit on queue lengths, which only keeps a search finite.
     builder = system.without_capacity().builder()
 

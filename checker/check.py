@@ -80,6 +80,11 @@ def check_system(
     """
     options = options or EngineOptions()
     options.validate(engine)
+    # A program is restored from its history, which stays in the process that has searched it.
+    if engine == "spark":
+        system.refuse_programs("--engine spark", "use the default engine")
+    if options.checkpoint is not None:
+        system.refuse_programs("--checkpoint", "its states cannot be stored; leave the option out")
     builder = system.builder()
     builder.record_reach()
     if counts_guards:

@@ -119,6 +119,10 @@ class System(ABC):
         """Raise UsageError if a pickled copy would run other code than this process does."""
         return
 
+    def refuse_programs(self, feature: str, advice: str) -> None:
+        """Raise UsageError if a node is a `Program`, which `feature` cannot take."""
+        return
+
     def __repr__(self) -> str:
         return f"<System {'; '.join(self.heading())}>"
 

@@ -90,7 +90,15 @@ class BuildableNetwork(System):
         """The unit in which the model counts time; None if it is not timed."""
         return None if self.network.latency is None else scale_of(self.network, self.branch_limits)
 
+    def refuse_programs(self, feature: str, advice: str) -> None:
+        for blueprint in self.network.blueprints():
+            if blueprint.kind._is_program:
+                name = blueprint.kind.__name__
+                raise UsageError(f"{feature} cannot take a Program, such as {name}: {advice}")
+
     def builder(self) -> NetworkBuilder:
+        if self.network.symmetric:  # a program may keep a node's name anywhere, even in its bytes
+            self.refuse_programs("symmetric=", "remove it from the Network")
         return NetworkBuilder(self)
 
 

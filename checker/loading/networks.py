@@ -191,6 +191,8 @@ class NetworkSystem(BuildableNetwork):
         return self.assuming(capacity=ALL)
 
     def on_sockets(self) -> Self:
+        advice = "it runs by itself and writes no log; use `check` or `search`"
+        self.refuse_programs("`run`, `serve` or `validate`", advice)
         return self.without_capacity().assuming(world="real")
 
     # ---- roles -----------------------------------------------------------------------------------

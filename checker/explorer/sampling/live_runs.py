@@ -70,6 +70,8 @@ def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRu
     if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
         return None
     network = builder.system.network
+    if network.has_programs():  # only the guards keep one from reaching the outside world
+        return None
     nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
     if not all(isinstance(node, Blueprint) for node in nodes):
         return None

@@ -51,6 +51,7 @@ def set_warnings(
         properties=[getattr(function, "__code__", None) for function in functions],
         keeps_sets=keeps_sets,
         observes_sends=observes_send_order(network),
+        programs=[isinstance(n, Blueprint) and n.kind._is_program for n in nodes],
     )
 
 

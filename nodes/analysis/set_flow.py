@@ -21,7 +21,7 @@ from typing import Any, TypeAlias
 
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
-from .origins import module_origin
+from .origins import Origin, module_origin, origin_of
 from .reachability import Scan, defaults
 from .set_usage import (
     SET_OPERATORS,
@@ -175,7 +175,9 @@ class SetFlow:
 
     `scan` has the constants that they can reach. `inputs` are nodes and messages as calls get them.
     `properties` has the code of the property functions. With `keeps_sets`, a set does not become a
-    view when it is stored. With `observes_sends`, the order of a broadcast matters.
+    view when it is stored. With `observes_sends`, the order of a broadcast matters. Without
+    `follows_libraries`, the calls that library code makes are not entered: by name alone, `add`
+    would lead to every class of a large library.
     """
 
     def __init__(
@@ -186,7 +188,9 @@ class SetFlow:
         properties: Container[object],
         keeps_sets: bool,
         observes_sends: bool,
+        follows_libraries: bool = True,
     ) -> None:
+        self.follows_libraries = follows_libraries
         self.properties = properties
         self.keeps_sets = keeps_sets
         self.observes_sends = observes_sends
@@ -222,9 +226,19 @@ class SetFlow:
 
     def keep(self, name: str, taint: Taint) -> None:
         """Record that an attribute gets a value, of whose sets later calls see some unchanged."""
-        lasting = (FIXED, BUILT) if self.keeps_sets else (FIXED,)
+        lasting = (FIXED, BUILT, KEYS) if self.keeps_sets else (FIXED,)
         if paths := {path for path in taint if path[-1] in lasting}:
             self.kept[name] = self.kept.get(name, CLEAN) | paths
+
+    def passed(self, taints: Taints) -> Taints:
+        """Return the taints of attributes that go into a call, or come out of it.
+
+        With `keeps_sets`, `kept` has them already. A function would otherwise be analyzed once for
+        each combination of them, which does not end in a large library.
+        """
+        if self.keeps_sets:
+            return {STORED: taints[STORED]} if taints.get(STORED) else {}
+        return attributes_in(taints)
 
     def ordered_uses(self, roots: Iterable[Function]) -> Iterable[tuple[Function, int]]:
         """Return the function and line of each use that may reveal the order of such a set."""
@@ -245,8 +259,7 @@ class SetFlow:
         key = function, frozenset(item for item in taints.items() if item[1])
         if key not in self.summaries:
             if depth == MAX_CALL_DEPTH:
-                if any(map(holds_set, taints.values())):
-                    self.places[function, function.code.co_firstlineno] = None
+                self.give_up(function, taints)
                 return CLEAN, {}
             self.summaries[key] = CLEAN, {}  # for recursive calls
             body = Body(self, function, dict(taints), depth)
@@ -255,6 +268,18 @@ class SetFlow:
                 body.visit_closure(closure)
             self.summaries[key] = body.result, attributes_in(body.taints)
         return self.summaries[key]
+
+    def give_up(self, function: Function, taints: Taints) -> None:
+        """Account for a call that is too deep to follow.
+
+        Its attributes may be read by any function, each of which is analyzed from its start. So
+        only a set among the arguments is a reason to report the call itself.
+        """
+        for name, taint in taints.items():
+            if name.startswith("."):
+                self.kept[name] = self.kept.get(name, CLEAN) | taint
+            elif holds_set(taint):
+                self.places[function, function.code.co_firstlineno] = None
 
     def has_effects(self, node: ast.AST) -> bool:
         """Return whether an expression, or a function that it calls, may change an object."""
@@ -297,6 +322,8 @@ class Body:
         self.function = function
         self.taints = taints
         self.depth = depth
+        is_followed = flow.follows_libraries or origin_of(function.namespace) is Origin.USER
+        self.callees = flow.by_name if is_followed else {}
         self.result = CLEAN  # of all that was returned so far
         self.closures: dict[Def, None] = {}
         self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
@@ -557,7 +584,7 @@ class Body:
         taint = followed(self.visit(node.value), name)
         if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
             return taint_of(vars(module).get(node.attr))
-        for function in self.flow.by_name.get(node.attr, ()):
+        for function in self.callees.get(node.attr, ()):
             for decorator in getattr(function.tree, "decorator_list", ()):
                 if ast.unparse(decorator).endswith("property"):
                     taint |= self.enter(function, self.visit(node.value), [], {})
@@ -582,7 +609,7 @@ class Body:
         if (SENDS,) in receiver and name not in ("append", "extend"):
             self.report(node)
         returned = followed(self.visit(node.func) if not owner or not receiver else CLEAN, RESULT)
-        callees = self.flow.by_name.get(name, [])
+        callees = self.callees.get(name, [])
         kind = self.resolve(node.func)
         is_blind = self.is_blind_call(node, is_blind) or is_set(returned) or name in DERIVING
         was_displayed = self.is_displayed
@@ -774,9 +801,9 @@ class Body:
             bound[parameters.vararg.arg] = wrapped(joined(arguments[len(names) :]))
         if parameters.kwarg:
             bound[parameters.kwarg.arg] = wrapped(joined(keywords.values()))
-        taints = attributes_in(self.taints) | {n: taint for n, taint in bound.items() if taint}
+        taints = self.flow.passed(self.taints) | {n: taint for n, taint in bound.items() if taint}
         result, attributes = self.flow.analyze(callee, taints, self.depth + 1)
-        self.taints |= attributes
+        self.taints |= self.flow.passed(attributes)
         return result
 
     def iterate(self, node: ast.AST, taint: Taint, is_blind: bool = False) -> Taint:

@@ -19,7 +19,7 @@ from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_n
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, external_name
-from .shared_state import SharedState
+from .shared_state import SharedState, cached_results
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "
 OWN_SET = SkippedOrders(ONE_ORDER + "iterate over sorted(...) instead")
@@ -41,7 +41,10 @@ EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 
 
 def find_holes(
-    shared: SharedState, executed: Container[int], stubbed: Container[str]
+    shared: SharedState,
+    executed: Container[int],
+    stubbed: Container[str],
+    has_only_programs: bool = False,
 ) -> Iterator[str]:
     """Yield a warning for each kind of code whose behaviour the checker may miss.
 
@@ -52,8 +55,11 @@ def find_holes(
     """
     relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
+    caches = library_caches(shared, {name for code, _ in relevant for name in code.co_names})
+    if has_only_programs:  # nearly every asyncio library has caches, mostly of strings and URLs
+        caches = (cache for cache in caches if not all(map(is_value, cached_results(cache))))
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
-        CACHE: [*cached_functions(shared, {name for c, _ in relevant for name in c.co_names})],
+        CACHE: [location(inspect.unwrap(cache).__code__, None) for cache in caches],
         ENVIRON: [],
         FINALIZE: [],
         INDIRECT: [],
@@ -62,8 +68,11 @@ def find_holes(
     for function in functions:
         for warning, line in external_uses(function, attributes, stubbed):
             places[warning].append(location(function.code, line))
-    if shared.is_harmless("os.environ"):
+    # A program is refused if it writes to the environment, and its finalizers are in its state.
+    if has_only_programs or shared.is_harmless("os.environ"):
         del places[ENVIRON]
+    if has_only_programs:
+        del places[FINALIZE]
     yield from describe(places, {c: EXTERNAL_NAMES.intersection(c.co_names) for c in unreadable})
 
 
@@ -75,18 +84,33 @@ def find_order_holes(
     properties: Container[object],
     keeps_sets: bool,
     observes_sends: bool,
+    programs: Sequence[bool],
 ) -> Iterator[str]:
     """Yield warnings for the uses of `hash`, and of sets that get only the interpreter's order.
 
     Of the library code whose address is in `watched`, that in `executed` has run. Other library
-    code is inspected where a call names it. For the remaining parameters, see `SetFlow`.
+    code is inspected where a call names it. `programs` says which nodes are programs.
+    For the remaining parameters, see `SetFlow`.
     """
     relevant = relevant_code(scan, executed)
     roots, unreadable = parse_functions(relevant)
     unwatched = [entry for key, entry in scan.code.items() if key not in watched]
     callees, _ = parse_functions(library_callees(relevant, unwatched))
-    flow = SetFlow([*roots, *callees], scan, inputs, properties, keeps_sets, observes_sends)
     places: dict[str, list[str]] = {OWN_SET: [], LIBRARY_SET: [], HASH: []}
+    if all(programs):
+        # Their verdict states that each set has one order. Warn only where the user can act on it.
+        libraries = [f for f in roots if origin_of(f.namespace) is not Origin.USER]
+        places[HASH] += [location(f.code, line) for f in libraries for line in sharding_uses(f)]
+        roots = [f for f in roots if origin_of(f.namespace) is Origin.USER]
+    flow = SetFlow(
+        [*roots, *callees],
+        scan,
+        inputs,
+        properties,
+        keeps_sets,
+        observes_sends,
+        follows_libraries=not any(programs),
+    )
     for function, line in flow.ordered_uses(roots):
         warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET
         places[warning].append(location(function.code, line))
@@ -144,8 +168,8 @@ def order_names(code: CodeType) -> set[str]:
     return ORDER_NAMES.intersection(code.co_names) | ({"set"} if builds_set else set())
 
 
-def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]:
-    """Yield the location of each cached library function that is used and not declared harmless.
+def library_caches(shared: SharedState, used_names: set[str]) -> Iterator[Any]:
+    """Yield each cached library function that is used and not declared harmless.
 
     `used_names` are the global and attribute names that the nodes' code mentions. A function is
     used if they include its own name, or that of a variable that holds it.
@@ -162,7 +186,16 @@ def cached_functions(shared: SharedState, used_names: set[str]) -> Iterator[str]
             continue
         is_used = id(value) in aliases or function.__name__ in used_names
         if is_used and not shared.is_harmless(f"{function.__module__}.{function.__qualname__}"):
-            yield location(function.__code__, None)
+            yield value
+
+
+def is_value(result: Any) -> bool:
+    """Return whether an object is hashed by its content, and so is not meant to change."""
+    if isinstance(result, tuple | frozenset):
+        return all(map(is_value, result))
+    if result is None or isinstance(result, type) or inspect.isroutine(result):
+        return True
+    return type(result).__hash__ not in (None, object.__hash__)
 
 
 def external_uses(
@@ -208,6 +241,14 @@ def hash_uses(function: Function) -> Iterator[int]:
             if resolve(node, scope, {}) is hash:
                 yield node.lineno
         elif isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "__hash__":
+            yield node.lineno
+
+
+def sharding_uses(function: Function) -> Iterator[int]:
+    """Yield each line with `hash(...) % n`. Other uses in a library are mostly hash tables."""
+    lines = {*hash_uses(function)} if "hash" in function.code.co_names else set()
+    for node in ast.walk(function.tree) if lines else ():
+        if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mod) and node.lineno in lines:
             yield node.lineno
 
 

@@ -50,6 +50,7 @@ class Guards:
     """
 
     external_advice = "use self.choose, a timer, or stubs"
+    has_only_programs = False
 
     def __init__(
         self,
@@ -243,7 +244,8 @@ class Guards:
             {*getattr(kind, "stubs", ()), *getattr(kind, "_builtin_stubs", ())}
             for kind in self.kinds
         ]
-        yield from find_holes(self.shared, self.executed, set.intersection(*stubs or [set()]))
+        stubbed = set.intersection(*stubs or [set()])
+        yield from find_holes(self.shared, self.executed, stubbed, self.has_only_programs)
 
     def address_warnings(self) -> Iterator[str]:
         if self.stale_cache is not None:

@@ -8,7 +8,7 @@ that it will suggest, to find the rest. Nothing else that a survey computes is e
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from types import FrameType
 from typing import Any, TypeVar
@@ -38,6 +38,7 @@ class ProgramGuards(Guards):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
+        self.has_only_programs = all(getattr(kind, "_is_program", False) for kind in self.kinds)
         self.declared = self.shared.harmless  # a survey adds to those of `shared`
         self.obstacles: dict[object, Obstacle] = {}
         self.missing_stubs: list[tuple[Stubs, str]] = []
@@ -117,19 +118,6 @@ class ProgramGuards(Guards):
             self.shared.harmless += (path,)
             watches = [*self.shared.scan.watches]
         return len(self.obstacles) > before
-
-    def warnings(self) -> Iterator[str]:
-        """Leave out what a program cannot hide.
-
-        It is refused if it writes to the environment, and its finalizers are part of its state.
-        """
-        from roamcheck.nodes.guards.holes import ENVIRON, FINALIZE  # slow to import
-
-        covered = tuple(template.partition("{")[0] for template in (ENVIRON, FINALIZE))
-        has_only_programs = all(hasattr(kind, "_program_guards") for kind in self.kinds)
-        for text in super().warnings():
-            if not (has_only_programs and text.startswith(covered)):
-                yield text
 
     # ---- the survey ------------------------------------------------------------------------------
 

@@ -135,7 +135,8 @@ class NetworkLayout(NodeLayout):
             adjacency(nodes, all_links if has_function_moves else [*links, *opened])
         )
         if has_dialling or has_function_moves:  # either can change any link
-            opened = closed = all_links
+            programs = self.programs  # which are never connected to other nodes
+            opened = closed = [(u, v) for u, v in all_links if (u in programs) == (v in programs)]
         # By node: its initial neighbours, and all that it can ever have. Both include itself.
         self.links = {name: frozenset(peers) for name, peers in adjacency(nodes, links).items()}
         self.possible_peers = adjacency(nodes, [*links, *opened])

@@ -44,7 +44,7 @@ def with_port(family: int, host: str, port: int) -> Address:
 
 
 def unknown(host: object) -> socket.gaierror:
-    reason = f"Name or service not known: {host!r} is no node's name, and is not in `hosts`"
+    reason = f"Name or service not known: {host!r} is no Program's name, and is not in `hosts`"
     return socket.gaierror(socket.EAI_NONAME, reason)
 
 

@@ -28,12 +28,20 @@ from .settings import changed_setting, setting_errors, settings_of
 from .sockets import Kernel
 
 T = TypeVar("T")
+OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
 MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
 BUSY = "busy"  # the timer that resumes a loop that has stopped before it was idle
 
 
 def now(program: Program) -> float:
     return program._loop.time()
+
+
+def unavailable(method: str, advice: str) -> Any:
+    def refuse(program: Program, *arguments: object, **options: object) -> None:
+        handler_effects(method).refuse(f"a Program cannot use self.{method}(): {advice}")
+
+    return refuse
 
 
 class Program(Node):
@@ -92,6 +100,7 @@ class Program(Node):
         self._loop = loop = Loop(kernel, Clock([EPOCH, None, 0, inf, None]))
         with loop.running(effects), effects.references.hashes.applied(loop):
             result = loop.context.run(run_init)
+        self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
         for error in setting_errors(self):
             effects.refuse(error)
         self._settings = settings = settings_of(self)
@@ -100,8 +109,22 @@ class Program(Node):
         loop.clock[2:] = self.memory, settings.horizon or inf, settings.tick and EPOCH
         return result
 
+    def _require_own(self, effects: Effects, **expected: object) -> None:
+        """Refuse a program that has assigned to one of these attributes."""
+        for name, value in expected.items():
+            if vars(self).get(name) is not value:
+                effects.refuse(f"self.{name} has a name that Program uses; rename it")
+
     def _unretrieved_error(self) -> BaseException | None:
         return next((task._exception for task in self._loop.failed), None)
+
+    # The kernel and the clock own the node's messages and timers.
+    send = unavailable("send", "use a socket, or self.note for a monitor")
+    broadcast = unavailable("broadcast", "use sockets")
+    open = unavailable("open", "use asyncio.open_connection")
+    close = unavailable("close", "close the socket")
+    set_timer = unavailable("set_timer", "use asyncio's timers")
+    cancel_timer = unavailable("cancel_timer", "use asyncio's timers")
 
     # ---- inputs ----------------------------------------------------------------------------------
 
@@ -128,11 +151,13 @@ class Program(Node):
 
     def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
         loop = self._loop
+        settings = self._settings
         effects = handler_effects("step")
         deadline = loop.deadline()
         with loop.running(effects), effects.references.hashes.applied(loop):
             loop.context.run(apply_input)
             self._iterate(effects, may_pause)
+        self._require_own(effects, _loop=loop, _settings=settings)
         loop.report_lost_tasks(self)
         for error in loop.errors:
             if isinstance(error, StaleReading):
@@ -173,6 +198,10 @@ def require_program_class(kind: type[Program]) -> None:
     """Refuse a class without a `main`, or with a method that the network would call."""
     if kind.main is Program.main or not iscoroutinefunction(kind.main):
         raise ModelError(f"{kind.__name__} is a Program, so it needs `async def main(self)`")
+    own = (name for name in vars(Program) if name.startswith("_") and not name.startswith("__"))
+    for name in {*own, *OWN_ATTRIBUTES} - {"_declared_stubs"}:
+        if getattr(kind, name, None) is not getattr(Program, name, None):
+            raise ModelError(f"{kind.__name__}.{name} has a name that Program uses; rename it")
     for event in HANDLERS:
         if has_method(kind, event) and getattr(kind, event) is not getattr(Program, event, None):
             raise ModelError(

@@ -126,6 +126,19 @@ def test_a_method_with_the_name_of_a_handler_is_refused():
         check(alone(Service()))
 
 
+def test_the_private_names_of_program_are_refused():
+    class Stepping(Configured):
+        def _step(self):
+            pass
+
+    async def replace_loop(self):
+        self._loop = asyncio.current_task()
+
+    for program in (Stepping(), Configured(_settings={}), Script(replace_loop)):
+        with pytest.raises(ModelError, match="has a name that Program uses; rename it"):
+            check(alone(program))
+
+
 def test_stubs_add_to_the_inherited_ones():
     class First(Script):
         stubs = {"os.urandom": lambda node, n: bytes(n)}  # noqa: RUF012

@@ -27,7 +27,6 @@ from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
@@ -38,7 +37,7 @@ from .fates import TrackedMessage
 from .links import LinkSlots
 from .published import message_data, message_kind
 from .violations import culprits
-from .wording.changes import SlotChange, display_value
+from .wording.changes import SlotChange, display_value, is_program
 from .wording.display import display_violation
 from .wording.histories import call_table, history_slots, without_histories
 from .wording.paths import excerpt
@@ -75,12 +74,6 @@ def note_lines(note: str) -> list[str]:
         break_long_words=False,
         break_on_hyphens=False,
     )
-
-
-def is_program(value: Value) -> bool:
-    """Return whether a slot holds a `Program`."""
-    node = value.node if isinstance(value, NodeState) else None
-    return isinstance(node, Snapshot) and node.kind._is_program
 
 
 def has_programs(state: State) -> bool:

@@ -33,6 +33,12 @@ class SlotChange:
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
+def is_program(value: Value) -> bool:
+    """Return whether a slot holds a `Program`."""
+    node = value.node if isinstance(value, NodeState) else None
+    return isinstance(node, Snapshot) and node.kind._is_program
+
+
 def display_value(value: Any) -> str:
     """Format a value for display. Messages of the published protocols use their own notation."""
     return message_text(value) if message_kind(value) else stable_str(value)
@@ -75,8 +81,9 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
         case NodeState(), NodeState():
             if node_identity(old.node) != node_identity(new.node):
                 yield from diff_values(old.node, new.node, is_stored)
-            yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
-            yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
+            if not is_program(new):  # it knows only of connections
+                yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
+                yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             if old.up != new.up:
                 yield "it is up again" if new.up else "it is down"
         case Snapshot(), Snapshot() if is_stored and not new.kind._is_program:

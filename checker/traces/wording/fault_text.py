@@ -33,7 +33,7 @@ from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.segments import Post
 
-from .changes import SlotChange, display_value
+from .changes import SlotChange, display_value, is_program
 
 DIAL_VERBS = {
     "link_down": "closes its link to",
@@ -250,8 +250,8 @@ def dial_text(names: ConnectionNames, node: str, dial: Dial) -> str:
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
-    """Return when each timer of a node fires, in timed mode."""
-    if (tick := model_tick(model)) is None:
+    """Return when each timer of a node fires, in timed mode. A program's tasks tell of its own."""
+    if (tick := model_tick(model)) is None or is_program(node):
         return {}
     # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
     return {

@@ -12,7 +12,7 @@ from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces import fates
 from roamcheck.checker.traces.elapsed import is_tick
 from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep, has_programs, is_program
+from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep, has_programs
 from roamcheck.checker.verdicts.failures import INDENT, summarize
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
 from roamcheck.model.compiler.channels import End, Ended, Opening, payload
@@ -29,7 +29,7 @@ from roamcheck.nodes.values.identity import index_of, is_same
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from . import fault_text
-from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display_value
+from .changes import SlotChange, diff_multiset, diff_queue, diff_values, display_value, is_program
 from .histories import history_slots, note_changes
 from .readable import fold, node_attributes, readable
 from .replies import stray_reply_notes
@@ -296,6 +296,8 @@ class NodePresenter(Presenter):
 
     def slot_lines(self, value: Value) -> list[str]:
         """Format one state variable in full: a node, the remaining budget or a channel."""
+        if isinstance(value, NodeState) and is_program(value):
+            return [*node_lines(value.node), *([] if value.up else ["crashed"])]
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
             # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from roamcheck.checker.traces.elapsed import format_seconds
 from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.classes.lives import Life
 from roamcheck.model.classes.merging import MergedSnapshot
@@ -68,7 +67,7 @@ def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
 
 def timer_text(timer: Timer) -> str:
     place = f" from {timer.place.line}" if timer.place else ""
-    return f"the {format_seconds(timer.seconds)} timer{place}"
+    return f"the {timer.seconds:g} s timer{place}"
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:
@@ -88,7 +87,7 @@ def timeout_headline(step: TraceStep) -> str:
         return f"{name} resumes"
     early = " early, while a message is in flight" * (step.action == "timeout too early")
     if not scene.fired:
-        return f"{name}: its clock advances by {format_seconds(scene.seconds)}{early}"
+        return f"{name}: its clock advances by {scene.seconds:g} s{early}"
     first, *others = scene.fired
     if others:
         return f"{name}: {len(scene.fired)} timers fire{early}"
@@ -99,8 +98,8 @@ def timeout_badge(step: TraceStep) -> str:
     if (scene := timeout_scene(step)) is None:
         return "resumes"
     if not scene.fired:
-        return f"+{format_seconds(scene.seconds)}"
-    return f"timer {format_seconds(scene.fired[0].seconds)}"
+        return f"+{scene.seconds:g} s"
+    return f"timer {scene.fired[0].seconds:g} s"
 
 
 def task_changes(step: TraceStep) -> Iterator[SlotChange]:

@@ -7,7 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.connection_names import connection_calls, opened_connections
+from roamcheck.checker.traces.connection_names import (
+    connection_calls,
+    dialled_ends,
+    opened_connections,
+    served_request,
+)
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
@@ -27,6 +32,7 @@ from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
+from roamcheck.nodes.sends import Close
 
 from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
 from .labels import compact, field_table, message_labels, shorten_enums, text_labels
@@ -237,6 +243,13 @@ def with_link(row: Row, step: TraceStep) -> Row:
     match step.action, step.arguments:
         case (("disconnect" | "connection timeout"), {"a": a, "b": b}):
             return replace(row, link=(a, b), link_label=step.action.removeprefix("connection "))
+        case "relink", {"node": node} if request := served_request(step):
+            if ends := dialled_ends(step):
+                label = f"connect #{step.names_after.name(*ends[0])}"
+                return replace(row, link=ends[0][:2], is_link_up=True, link_label=label)
+            if isinstance(request, Close) and request.connection is not None:
+                name = step.names_before.name(node, request.other, request.connection)
+                return replace(row, link=(node, request.other), link_label=f"close #{name}")
         # A node changes its own links. Draw a line only if it opens or closes just one connection.
         case (("relink" | "learn"), {"node": node}):
             calls = [*connection_calls(step.events)]

@@ -24,7 +24,6 @@ from .waits import Wait, Waits
 MAX_BYTES = 48  # characters of one payload
 TAIL = 12  # of those, from its end
 SEGMENT_TEXTS = {
-    "confirm": "a new connection",
     "unwanted": "a reset for its write",
     "undeliverable": "port unreachable",
 }

@@ -12,6 +12,7 @@ from roamcheck.checker.traces.connection_names import (
     connection_calls,
     learned_end,
     opened_connections,
+    served_request,
 )
 from roamcheck.checker.traces.elapsed import Microseconds, format_seconds, tick_seconds
 from roamcheck.checker.traces.fates import (
@@ -31,7 +32,7 @@ from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import Close, NodeState
-from roamcheck.nodes.segments import Post
+from roamcheck.nodes.segments import Post, Segment
 
 from .changes import SlotChange, display_value, is_program
 
@@ -88,6 +89,8 @@ def fault_headline(step: TraceStep) -> str | None:
             name = step.names_before.name(node, peer, int(number))
             aside = step.names_before.aside(node, peer, int(number))
             return f"{node} detects that its connection {name} to {peer} has ended{aside}"
+        case (("deliver" | "deliver ended"), _):
+            return handshake_headline(step)
         case "relink", {"node": node}:
             dials = " and ".join(dial_phrases(step, node))
             return f"{node} {dials or 'finds its links already as requested'}"
@@ -143,7 +146,37 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
     address = f"{peer}:{request.segment.target}"
     if request.segment.kind == "connect":
         return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
-    return f"{'delivers' if receivers else 'loses'} its datagram to {address}"
+    datagram = step.presenter.format_message(request.segment)
+    return f"{'delivers' if receivers else 'fails to deliver'} its {datagram} to {peer}"
+
+
+def handshake_headline(step: TraceStep) -> str | None:
+    """Return the sentence for a step that tells a program of a new connection."""
+    if not isinstance(step.consumed, Segment) or (end := step_end(step)) is None:
+        return None
+    node, peer, _ = end
+    name = step.names_before.name(*end)
+    return {
+        "accept": f"{node} learns that its dial to {peer} has made connection {name}",
+        "refuse": f"{node} learns that {peer} has refused connection {name}",
+        "confirm": f"{node} accepts connection {name} from {peer}",
+    }.get(step.consumed.kind)
+
+
+def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator[SlotChange]:
+    """Yield the dials, datagrams and closes that a program begins. Later steps complete them."""
+    was, now = ([dial for request in queue for dial in sends_of(request)] for queue in (old, new))
+    if (served := served_request(step)) in was:
+        was.remove(served)
+    for dial in multiset_difference(now, was):
+        if isinstance(dial, Close):
+            name = step.names_after.name(node, dial.other, dial.connection)
+            yield SlotChange(node, f"begins to close connection {name} to {dial.other}")
+        elif dial.segment.kind == "connect":
+            yield SlotChange(node, f"begins to dial {dial.other}:{dial.segment.target}")
+        else:
+            text = step.presenter.format_message(dial.segment)
+            yield SlotChange(f"{node}→{dial.other}", f"+ {text}")
 
 
 def is_one_way(step: TraceStep) -> bool:
@@ -165,7 +198,9 @@ def connection_suffix(step: TraceStep) -> str:
     """Name the tcp connection on which a step delivers, if there is one."""
     if (end := step_end(step)) is None:
         return ""
-    ended = "ended " if step.action == "deliver ended" else ""
+    # A program reads all that its peer wrote before closing, which is no reason for a remark.
+    is_ended = step.action == "deliver ended" and not isinstance(step.consumed, Segment)
+    ended = "ended " if is_ended else ""
     return f" on {ended}{step.names_before.text(*end)}"
 
 
@@ -182,6 +217,8 @@ def connection_changes(step: TraceStep) -> Iterator[SlotChange]:
     kept = {(end.node, end.number, name) for end, name in after}  # whether live or not
     # The headline of a "notice" step already says that the connection has ended.
     noticed = step_end(step) if step.action == "notice" else None
+    if isinstance(served_request(step), Close):  # likewise, and the peer's "close" is in flight
+        return
     for end, name in before:
         if (end.node, end.number, name) not in kept and end[:3] != noticed:
             yield change(end, name, "closes", step.names_before)
@@ -223,6 +260,10 @@ def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[
     Each change has the raw text for JSON and this wording for display.
     """
     node = slot.removeprefix("links of ")
+    slots = zip(step.model.layout.slots, step.before, strict=True)
+    if any(spec.name == node and is_program(value) for spec, value in slots):
+        yield from program_requests(step, node, old, new)
+        return
 
     def show(names: ConnectionNames, request: Request) -> str:
         return ", ".join(dial_text(names, node, dial) for dial in sends_of(request))

@@ -16,7 +16,7 @@ from roamcheck.checker.traces.connection_names import (
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.checker.traces.wording.changes import SlotChange, diff_values
+from roamcheck.checker.traces.wording.changes import PAUSE, SlotChange, diff_values
 from roamcheck.checker.traces.wording.display import display_violation
 from roamcheck.checker.traces.wording.fault_text import (
     connection_changes,
@@ -32,6 +32,7 @@ from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
+from roamcheck.nodes.segments import Segment
 from roamcheck.nodes.sends import Close
 
 from .builder import Captions, NodePlacement, PagePresenter, half_open_ends
@@ -73,9 +74,17 @@ class NetworkPagePresenter(PagePresenter):
         if type(step.consumed) is tuple:
             # Show a plain tuple message without the quotes around its strings.
             headline = headline.replace(readable(step.consumed), compact(step.consumed))
-        headline = shorten_enums(headline)
         # The arrow already shows the sender.
-        brief = headline.replace(f" from {source} to {target}", "").replace(f" from {source}", "")
+        if isinstance(step.consumed, Segment):  # its bytes may contain any words
+            before, _, after = headline.rpartition(f" from {source}")
+            brief = before + after.removeprefix(f" to {target}")
+        else:
+            headline = shorten_enums(headline)
+            brief = headline.replace(f" from {source} to {target}", "")
+            brief = brief.replace(f" from {source}", "")
+        changes = change_lines(step)
+        if any(line.endswith(PAUSE) for line in changes):
+            brief += ", and pauses"
         actor = arguments.get("who") or arguments.get("node") or target
         # No node acts when a message is lost, or is dropped by a partition.
         is_dropped = LinkSlots.of(step.model).is_blocked_delivery(step.step, step.before)
@@ -87,7 +96,7 @@ class NetworkPagePresenter(PagePresenter):
             brief=truncate(brief + cut_off_note(step), 120),
             actor=None if step.action == "lose" or is_dropped else actor,
             is_local=has_unknown_input or step.action not in (*fates.DELIVERIES, "return", "lose"),
-            changes=tuple(truncate(shorten_enums(line), 400) for line in change_lines(step)),
+            changes=tuple(truncate(shorten_enums(line), 400) for line in changes),
             badge=badge_text(step),
             steps=step.count,
             time="" if step.time is None else format_seconds(step.time),

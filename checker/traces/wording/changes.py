@@ -19,6 +19,8 @@ from .object_diff import diff_objects
 from .paths import diff_paths
 from .readable import readable
 
+PAUSE = "pauses while its loop is still busy"  # said of a program
+
 
 @dataclass(frozen=True, slots=True)
 class SlotChange:

@@ -14,11 +14,10 @@ from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.programs.describe import Scene, Timer
 from roamcheck.nodes.programs.program import BUSY
 
-from .changes import SlotChange
+from .changes import PAUSE, SlotChange
 from .choices import handler_calls, sent_by
 
 Lives = Mapping[str, Life]
-PAUSE = "pauses while its loop is still busy"
 
 
 def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, MergedSnapshot]:

@@ -8,16 +8,20 @@ import platform
 import re
 import subprocess
 import sys
+from contextlib import closing, suppress
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.app.pages import export as pages
+from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.programs.describe import bytes_text
+from support.fault_traces import walk
 
 MODELS = Path(__file__).with_name("models")
 
@@ -257,6 +261,60 @@ def test_the_verdict_states_settings_and_versions(exchange):
 @pytest.mark.skipif(sys.gettrace() is not None, reason="another tracer is installed")
 def test_unreached_covers_the_callbacks_of_protocols(exchange):
     assert [entry.text for entry in exchange.unreached] == ["Sink.eof_received never ran"]
+
+
+class Talker(Program):
+    """Uses streams and datagrams in both directions."""
+
+    done = False
+
+    def __init__(self, peer):
+        self.peer = peer
+
+    async def serve(self, reader, writer):
+        with suppress(OSError):
+            writer.write(await reader.read(10))
+        writer.close()
+
+    async def ask(self, port):
+        with suppress(OSError):
+            async with asyncio.timeout(2):
+                reader, writer = await asyncio.open_connection(self.peer, port)
+                with closing(writer):
+                    writer.write(b"ping")
+                    await reader.read()
+
+    async def main(self):
+        await asyncio.start_server(self.serve, port=1)
+        self.udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+            asyncio.DatagramProtocol, local_addr=("0.0.0.0", 5)
+        )
+        self.udp.sendto(b"hi", (self.peer, 5))
+        await asyncio.gather(self.ask(1), self.ask(2))
+        await self.ask(1)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    "faults", [{}, {"disconnects": 1}, {"crashes": 1}, {"partitions": 1}, {"latency": 1}], ids=str
+)
+def test_every_kind_of_step_has_its_words_and_every_connection_its_name(faults, tmp_path):
+    rng = Random(1)
+    network = Network({"a": Talker("b"), "b": Talker("a")}, transport="tcp", **faults)
+    trace = walk(network, 24, lambda _, steps: rng.choice(steps))
+    trace.save(path := tmp_path / "trace.jsonl")
+    steps = [export.format_step(trace, number) for number in range(trace.length + 1)]
+    for text in (str(trace), *steps, export.mermaid(trace), pages.render(trace, "html", path)):
+        assert not re.search(r"Segment\(|Post\(|Open\(|Close\(|timer (<|&lt;)|links of", text)
+    opened = re.findall(r"a: connection (\d+) to b opens", str(trace))
+    assert opened == [str(number) for number in range(len(opened))]
+    assert str(replay(path, network)) == str(trace)
+
+
+def test_the_explorer_words_the_next_steps(stuck):
+    page = Explorer(stuck, "token").page(Execution(), "")
+    assert "a: 2 timers fire" in page
+    assert "waits for the event self.ready" in page
 
 
 @pytest.mark.integration

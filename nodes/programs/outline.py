@@ -124,7 +124,9 @@ def summary(value: Any) -> Verbatim:
     if isinstance(value, BaseException):
         arguments = (repr(part) if type(part) in SCALARS else "…" for part in value.args)
         return Verbatim(f"{type(value).__name__}({', '.join(arguments)})")
-    return Verbatim(f"<{' '.join(filter(None, (type(value).__name__, condition(value))))}>")
+    # The classes of transports are private to asyncio.
+    name = "Transport" if isinstance(value, asyncio.BaseTransport) else type(value).__name__
+    return Verbatim(f"<{name} {state}>" if (state := condition(value)) else f"<{name}>")
 
 
 def condition(value: Any) -> str:

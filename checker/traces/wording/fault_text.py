@@ -168,15 +168,32 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
     was, now = ([dial for request in queue for dial in sends_of(request)] for queue in (old, new))
     if (served := served_request(step)) in was:
         was.remove(served)
-    for dial in multiset_difference(now, was):
+
+    def change(dial: Any, names: ConnectionNames) -> SlotChange:
         if isinstance(dial, Close):
-            name = step.names_after.name(node, dial.other, dial.connection)
-            yield SlotChange(node, f"begins to close connection {name} to {dial.other}")
-        elif dial.segment.kind == "connect":
-            yield SlotChange(node, f"begins to dial {dial.other}:{dial.segment.target}")
+            name = names.name(node, dial.other, dial.connection or 0)
+            return SlotChange(node, f"begins to close connection {name} to {dial.other}")
+        if dial.segment.kind == "connect":
+            return SlotChange(node, f"begins to dial {dial.other}:{dial.segment.target}")
+        text = step.presenter.format_message(dial.segment)
+        return SlotChange(f"{node}→{dial.other}", f"+ {text}")
+
+    # A request may give way to an equal one, for a new connection that has the same number.
+    earlier = [(dial, change(dial, step.names_before)) for dial in was]
+    for dial in now:
+        if (entry := (dial, change(dial, step.names_after))) in earlier:
+            earlier.remove(entry)
         else:
-            text = step.presenter.format_message(dial.segment)
-            yield SlotChange(f"{node}→{dial.other}", f"+ {text}")
+            yield entry[1]
+
+
+def pending_requests(queue: Any, show: Callable[[Any], str]) -> Iterator[str]:
+    """Yield what a node has asked of a network with programs, and is yet to happen."""
+    for dial in (dial for request in queue for dial in sends_of(request)):
+        if isinstance(dial, Post):
+            yield f"for {dial.other}: {show(dial.segment)}"
+        else:
+            yield f"for {dial.other}: {'close' if isinstance(dial, Close) else 'connect'}"
 
 
 def is_one_way(step: TraceStep) -> bool:

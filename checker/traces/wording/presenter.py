@@ -341,6 +341,8 @@ class NodePresenter(Presenter):
                 f"{connection_text(item.number)}: {fault_text.format_connection(item, show)}"
                 for item in map(payload, value)
             ]
+        if label.startswith("(links of ") and self.network and self.network.has_programs():
+            return [*fault_text.pending_requests(value, self.format_message)]
         text = fault_text.format_fault_slot(label, value, connection_text)
         return self.slot_lines(value) if text is None else [text]
 

@@ -172,6 +172,8 @@ class TraceStep:
         # A headline needs the step's input. Without it, name the call or step that raised.
         if self.consumed is not None:
             return f"{self.presenter.headline(self)} and {raises}"
+        if headline := self.presenter.failed_headline(self):
+            return f"{headline} and {raises}"
         return f"{self.error.call if isinstance(self.error, HandlerError) else self.step} {raises}"
 
     def __repr__(self) -> str:
@@ -605,6 +607,10 @@ class Presenter(ABC):
 
     def failed_input(self, step: Step, before: State, error: Exception) -> Any:
         """Return what a step that raises consumes, or None to show the handler's call instead."""
+        return None
+
+    def failed_headline(self, step: TraceStep) -> str | None:
+        """Return the sentence for a step that raises, if it is better than the handler's call."""
         return None
 
     def description(self, message: Any) -> str | None:

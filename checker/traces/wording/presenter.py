@@ -143,6 +143,21 @@ class NodePresenter(Presenter):
         has_classes = has_class_nodes(before)
         return call.arguments[-1] if has_classes or self.describe or step.action == "act" else None
 
+    def failed_headline(self, step: TraceStep) -> str | None:
+        """A program's author has never seen its handlers, so their calls would say nothing."""
+        call = step.error.source if isinstance(step.error, HandlerError) else None
+        if not isinstance(call, HandlerCall):
+            return None
+        node = self.nodes(step.model, step.before).get(call.name)
+        if not isinstance(node, Snapshot) or not node.kind._is_program:
+            return None
+        if step.action == "notice":
+            return self.headline(step)
+        if call.event == "receive":
+            sender, segment = call.arguments
+            return f"{call.name} receives {self.format_message(segment)} from {sender}"
+        return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
+
     def message(self, step: Step, before: State) -> Any:
         """Return the message or timer that an enabled step consumes, or None."""
         # The message comes from an ended tcp connection; `receive` gets (sender, message).

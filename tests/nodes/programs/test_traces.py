@@ -263,6 +263,31 @@ def test_unreached_covers_the_callbacks_of_protocols(exchange):
     assert [entry.text for entry in exchange.unreached] == ["Sink.eof_received never ran"]
 
 
+class Careless(Quiet):
+    async def main(self):
+        reader, self.writer = await asyncio.open_connection("a", 80)
+        await reader.readexactly(1)
+
+
+class Stillborn(Quiet):
+    async def main(self):
+        raise KeyError
+
+
+@pytest.mark.parametrize(
+    ("program", "line"),
+    [
+        (Stillborn, "b starts and raises KeyError"),
+        (Careless, "b detects that its connection 0 to a has ended and raises"),
+    ],
+)
+def test_a_step_that_raises_is_not_shown_as_a_handler(program, line):
+    result = check(Network({"a": Receiver(), "b": program()}, transport="tcp", disconnects=1))
+    text = f"{result!r}\n{result.traces['no_exception']}"
+    assert line in text
+    assert not re.search(r"b\.(receive|start)|Segment", text)
+
+
 class Talker(Program):
     """Uses streams and datagrams in both directions."""
 

@@ -29,6 +29,7 @@ from .per_thread import PerThread
 from .recording import traced
 from .segments import Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
+from .timing import Precision
 from .values.identity import attributes, canonical
 from .values.snapshot import Packet
 
@@ -85,6 +86,10 @@ class Node:
         A `Program` overrides this, since it needs an event loop whatever `__init__` does.
         """
         return run_init()
+
+    def _has_only_waited(self) -> bool:
+        """Return whether the last call has changed nothing that the node's form does not show."""
+        return False
 
     def _unretrieved_error(self) -> BaseException | None:
         """Return an exception that violates `no_exception` if the network is now quiescent."""
@@ -190,6 +195,7 @@ class Effects(ABC):
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
     surroundings = Surroundings()
+    precision: Precision  # of the clocks of programs
     references: Any  # the network's `References`, whose module imports this one
 
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:

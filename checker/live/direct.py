@@ -26,6 +26,7 @@ from roamcheck.nodes.class_node import CURRENT, DEFAULT_SECONDS
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import LATER, HandlerCall, Outcome, takes_connection
 from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.timing import PATIENT_CLOCK
 
 from .known_states import KnownObjects
 from .live_nodes import LiveState
@@ -180,6 +181,8 @@ class DirectExecutor(NetworkExecutor):
         """Fire one of a node's timers, or do one of its actions."""
         node = state[slot].node
         options = [*(node.timers() if event == "timeout" else node.actions())]
+        if event == "timeout" and PATIENT_CLOCK in options:
+            return self.fire(state, index)
         if event == "timeout" and not self.layout.slot.keys().isdisjoint(options):
             options = [name for name in options if not self.is_busy(state, slot, name)]
         elif len(options) == 1 and node.number is not None:

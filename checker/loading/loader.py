@@ -31,6 +31,7 @@ from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
+from roamcheck.nodes.timing import clock_limits
 from roamcheck.spec.readings import NAMED_SETS
 
 from . import networks
@@ -322,6 +323,7 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
         learned += [KEEPS_ORDER + name for name in ordered_classes or ()]
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
+    system = system.with_branch_limits(clock_limits(inputs.get("clocks") or {}))
     if lanes := inputs.get("lanes"):
         system = system.with_branch_limits({LANES: lanes})
     return system.with_branch_limits(dict.fromkeys(learned, 1))

@@ -50,6 +50,7 @@ from roamcheck.nodes.errors import (
     pass_interruption,
 )
 from roamcheck.nodes.recording import Recorder, recorded
+from roamcheck.nodes.timing import NeedsPrecision
 from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
@@ -143,6 +144,11 @@ class NetworkBuilder(ModelBuilder):
                         return result
                     except RebuildModel as reason:
                         self.learn(reason)
+                    except Exception:
+                        # A property may fail on a reading that will be a plain number next time.
+                        if self.lowering is None or not self.lowering.nodes.precision.needed:
+                            raise
+                        self.learn(NeedsPrecision(self.lowering.nodes.precision.needed))
             except ModelError:
                 self.raise_all_refusals()
                 raise
@@ -168,8 +174,8 @@ class NetworkBuilder(ModelBuilder):
         """Replace the system by one whose model will not raise `reason` again.
 
         The reasons are: a step has more outcomes than its limit, a node opens or closes a link
-        ("dialling"), the declared symmetry cannot be used, time needs another scale, or the steps
-        that raise at some place are to be pruned.
+        ("dialling"), the declared symmetry cannot be used, time needs another scale, a program's
+        clock must remember more, or the steps that raise at some place are to be pruned.
         """
         system = self.system
         match reason:
@@ -179,6 +185,8 @@ class NetworkBuilder(ModelBuilder):
                 self.system = system.with_branch_limits({key: limit})
                 if self.model and self.compiler and self.compiler.only_adds_steps(key):
                     return  # the states stay valid, so the engines keep their tables
+            case NeedsPrecision(args=(dict(limits),)):
+                self.system = system.with_branch_limits(limits)
             case DiallingDetected():
                 self.system = system.with_branch_limits({RELINKS: 1})
             case ChangeScale(scale=scale):
@@ -274,7 +282,9 @@ class NetworkBuilder(ModelBuilder):
             )
 
     def allow_widening(self) -> None:
-        if self.system.network.latency is not None:
+        network = self.system.network
+        # A program reads its clock, so the ticks must be real.
+        if network.latency is not None and not network.has_programs():
             self.system = self.system.with_branch_limits({MAY_WIDEN: 1})
 
     def record_reach(self) -> None:

@@ -29,6 +29,7 @@ from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, TERMINATES, Network
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
+from roamcheck.nodes.timing import clock_limits
 from roamcheck.nodes.values.snapshot import Snapshot
 
 from .assumptions import assumed
@@ -249,6 +250,9 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
         inputs["tick_microseconds"] = tick
     if system.scale is not None and system.scale.is_widened:
         inputs["horizon_ticks"] = system.scale.horizon
+    # What the clocks of programs remember.
+    if clocks := clock_limits(system.branch_limits):
+        inputs["clocks"] = dict(sorted(clocks.items()))
     # The source locations of the exceptions whose steps the search pruned.
     if system.excluded_failures:
         inputs["excluded_failures"] = system.excluded_failures

@@ -27,6 +27,7 @@ class ProgramFacts:
             for name, node in nodes.items()
             if isinstance(node, Blueprint) and node.kind._is_program
         ]
+        self.is_timed = network.latency is not None
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
             ClassNodes(network, merges_dicts=False).initial_states  # noqa: B018
@@ -46,7 +47,8 @@ class ProgramFacts:
             groups.setdefault("; ".join(setting_phrases(settings)), {})[name] = None
         for text, names in groups.items():
             yield f"program{'s' * (len(names) > 1)} {', '.join(names)}: {text}"
-        if untimed := dict.fromkeys(name for name, each in self.settings if not each.tick):
+        untimed = dict.fromkeys(name for name, each in self.settings if not each.tick)
+        if untimed and not self.is_timed:
             is_partial = any(each.tick for _, each in self.settings)
             where = f" in {', '.join(untimed)}" * is_partial
             yield f"no tick{where}: no time passes between timers"

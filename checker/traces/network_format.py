@@ -52,6 +52,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("world", "file", "engine", "model_digest", "python"), (str, NoneType)),
     **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
     "losses": (int, str, NoneType),
+    "clocks": (dict, NoneType),
 }
 
 
@@ -236,6 +237,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     require("set", all(isinstance(value, str) for value in data["set"].values()))
     for key in TEXT_LISTS:
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))
+    require("clocks", all(type(limit) is int for limit in (data.get("clocks") or {}).values()))
     require("lanes", data.get("lanes") is None or 1 <= data["lanes"] <= MAX_LANES)
     for key in ("tick_microseconds", "horizon_ticks"):
         require(key, data.get(key) is None or data[key] > 0)

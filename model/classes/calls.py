@@ -31,6 +31,7 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.segments import Surroundings
+from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.references import References
@@ -62,6 +63,7 @@ class NodeDefinition(NamedTuple):
     guards: Guards
     observes_send_order: bool  # whether the order of sends to different nodes can matter
     surroundings: Surroundings
+    precision: Precision
     argument_guard: ArgumentGuard | None = None  # if other code holds a mutable argument too
 
     @property
@@ -112,6 +114,7 @@ class ScriptedCall(Effects):
         self.node = node
         self.script = script
         self.references = definition.packer.references
+        self.precision = definition.precision
         self.observes_send_order = definition.observes_send_order
         self.surroundings = definition.surroundings
         self.widths: list[int] = []  # the number of options at each choice
@@ -211,6 +214,8 @@ class ScriptedCall(Effects):
             if orders.loops:
                 self.set_loops = orders.loops
                 self.sampled_loops = orders.sampled()
+            if is_guarded and self.precision.needed:  # which also voids an exception
+                self.precision.verify()
         return True if is_new else result  # a constructor cannot defer
 
     def require_unshared(self, replaced: dict[str, Any]) -> None:

@@ -19,7 +19,7 @@ from roamcheck.nodes.class_node import (
     run_handler,
     run_query,
 )
-from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
+from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel, pass_interruption
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.freezing import Form, freeze
@@ -69,6 +69,7 @@ class LiveCall(Effects):
         # Makes an immutable copy of each message that the handler sends.
         self.packer = live.definition.packer
         self.references = live.definition.references
+        self.precision = live.definition.precision
         self.observes_send_order = live.observes_send_order
         self.surroundings = live.definition.surroundings
         self.chooser = chooser
@@ -154,6 +155,9 @@ class LiveNode:
                 return run_handler(effects, self.node, call.event, arguments, call.connection)
         except ModelError as error:
             raise ModelError(f"{call}: {error}") from None
+        finally:
+            if effects.precision.needed:  # which also voids an exception
+                effects.precision.verify()
 
     def form(self) -> Form:
         """Return the frozen form of as much of the state as can be read."""
@@ -204,7 +208,7 @@ def reporting_failures(call: HandlerCall) -> Iterator[None]:
     """Turn an exception in user code into a HandlerError."""
     try:
         yield
-    except (ModelError, MemoryError):
+    except (ModelError, MemoryError, RebuildModel):
         raise
     except BaseException as error:
         pass_interruption(error)

@@ -8,12 +8,13 @@ which dict orders are irrelevant, and is replaced when an assumption fails.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from roamcheck.model.compiler.faults.ticks import exact_scale
 from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.set_warnings import observes_send_order, set_warnings
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
@@ -27,6 +28,7 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.segments import Surroundings
+from roamcheck.nodes.timing import Precision, clock_limits
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import sample_warning
 from roamcheck.nodes.values.snapshot import ObjectLayer
@@ -108,15 +110,32 @@ class ClassNodes:
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
-        self.table = LocalStateTable(
-            may_restart=may_restart(network),
+        self.table = self.new_table(merges_dicts)
+        self.precision = Precision()
+        self.observes_send_order = observes_send_order(network)
+        self.surroundings = Surroundings(network.program_names(), network.transport == "tcp")
+        self.findings = Findings(self.guards)  # warnings shared with other processes
+
+    def new_table(self, merges_dicts: bool) -> LocalStateTable:
+        return LocalStateTable(
+            may_restart=may_restart(self.network),
             may_merge=merges_dicts,
             validate=self.validate_node,
             should_repeat=self.guards.should_repeat,
         )
-        self.observes_send_order = observes_send_order(network)
-        self.surroundings = Surroundings(network.program_names(), network.transport == "tcp")
-        self.findings = Findings(self.guards)  # warnings shared with other processes
+
+    def set_precision(self, branch_limits: Mapping[str, int]) -> None:
+        """Have the clocks of programs remember what earlier builds have found to matter."""
+        if not self.network.has_programs():
+            return
+        limits = clock_limits(branch_limits)
+        if limits != self.precision.limits:  # that changes which local states are equal
+            self.precision = Precision(limits, self.precision.reasons)
+            self.table = self.new_table(self.table.may_merge)
+            vars(self).pop("initial_states", None)
+        self.precision.needed.clear()
+        if self.network.latency is not None:
+            self.precision.tick = exact_scale(self.network, branch_limits).tick
 
     def validate_class(self, kind: type[Node], *earlier: type[Node]) -> list[str]:
         """Return the warnings about a class, whose nodes had these before. Raises ModelError."""
@@ -172,6 +191,7 @@ class ClassNodes:
             guards=self.guards,
             observes_send_order=self.observes_send_order,
             surroundings=self.surroundings,
+            precision=self.precision,
             argument_guard=self.shared_arguments.of_node(blueprint),
         )
 
@@ -186,9 +206,10 @@ class Lowering:
     """
 
     def __init__(
-        self, nodes: ClassNodes, branch_limits: Container[str], excluded: Collection[str]
+        self, nodes: ClassNodes, branch_limits: Mapping[str, int], excluded: Collection[str]
     ) -> None:
         self.nodes = nodes
+        nodes.set_precision(branch_limits)
         # Gives node states that differ only in dict order the same snapshot.
         self.merger = Merger(nodes.table, branch_limits, excluded)
         # Properties reuse one copy of each node state, unless a build saw one change its copy.
@@ -213,6 +234,7 @@ class Lowering:
         # arguments unchanged, and handlers must have left shared state unchanged.
         self.merger.discharge()
         self.views.verify()
+        self.nodes.precision.verify()  # a property may have computed with a clock reading
         self.nodes.guards.verify()
 
     def verified_warnings(self) -> list[str]:
@@ -249,6 +271,7 @@ class Lowering:
         for warnings in self.nodes.handler_warnings.values():
             yield from warnings
         yield from self.nodes.guards.warnings()
+        yield from self.nodes.precision.warnings.values()
         if warning := self.nodes.shared_arguments.warning:
             yield warning
         # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
@@ -266,6 +289,7 @@ class Lowering:
 
     def cost_notes(self) -> Iterator[str]:
         """Yield a hint for each node whose local states are mostly reorderings of one another."""
+        yield from self.nodes.precision.cost_notes()
         # Both counts are by node. A snapshot covers the states that differ only in dict order.
         snapshots = Counter(snapshot.name for snapshot in self.merger.by_digest.values())
         for name, states in Counter(s.name for s in self.merger.by_state.values()).items():

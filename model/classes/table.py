@@ -104,6 +104,7 @@ class LocalState:
         self.has_sets = frozen.has_sets
         self.unretrieved: str | None = None  # as in `Snapshot`
         self.unreadable = frozen.unreadable  # if there is one, the state is compared by history
+        self.history = "", ""  # if it is compared by history: the digests, with order and without
         self.unordered_digest = ""  # shared by states that differ only in order; set if merging
         self.reactions: dict[str, tuple[Any, ...]] = {}  # by `call_key`
         self.spares: list[Spare] = []  # each was made by `derivation`
@@ -372,15 +373,21 @@ class LocalStateTable:
         # Beside the attributes (`form`), these are what tells two states apart.
         context = repr((definition.name, timers, origin))
         unordered_context = context
+        history = "", ""
         if frozen.unreadable:
             assert derivation is not None  # only symmetry and Spark have none; they refuse programs
             self.by_history.setdefault(definition.name, frozen.unreadable)
-            context += derivation.digest()
-            unordered_context += derivation.digest(unordered=True)
+            history = derivation.digest(), derivation.digest(unordered=True)
+            # Otherwise the ticks of an idle clock would lengthen the history forever.
+            if derivation.previous is not None and node._has_only_waited():
+                history = derivation.previous.history
+            context += history[0]
+            unordered_context += history[1]
         key = frozen.form, context
         state = self.states.get(key)
         if state is None:
             state = LocalState(definition, type(node), frozen, timers, context, derivation)
+            state.history = history
             if (error := node._unretrieved_error()) is not None:
                 state.unretrieved = place_of(error)
             if self.may_merge:

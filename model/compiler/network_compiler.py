@@ -31,6 +31,7 @@ from roamcheck.model.network import (
     Network,
 )
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.timing import PATIENT_CLOCK
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
@@ -191,7 +192,7 @@ class NetworkCompiler(NetworkLayout):
     def on_busy_timer(self, node: str, peer: str) -> None:
         """Called when a timer that is named after a peer has to wait for a message in flight."""
         self.observe_channels()
-        if isinstance(self.net.early_timeouts, DefaultBudget):
+        if isinstance(self.net.early_timeouts, DefaultBudget) and peer != PATIENT_CLOCK:
             # The user did not choose this budget, so the check may have to warn about its default.
             self.deferred_timers[node] = peer
 

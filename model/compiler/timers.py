@@ -9,11 +9,12 @@ from functools import cache
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.timing import ELAPSE, PATIENT_CLOCK, PAUSED
 from roamcheck.nodes.values.identity import memoize
 
 from .execution import Outcome
 from .faults.ticks import is_widened
-from .layout import Accesses, Channel, NodeLayout
+from .layout import Accesses, Channel, NodeLayout, SlotName
 from .network_layout import NetworkLayout
 from .steps import Cost, SlotValues, StepFactory
 
@@ -68,8 +69,9 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
 class UntimedTimeouts:
     """Fires a node's timers at any moment, whatever their durations.
 
-    A timer named after a neighbour fires only while no message is in flight between the two. With
-    `is_early`, the steps fire it in the opposite case. `on_busy(node, timer)` reports that case.
+    A timer named after a neighbour fires only while no message is in flight between the two, and
+    a patient program's only while none is anywhere. With `is_early`, the steps fire it in the
+    opposite case. `on_busy(node, timer)` reports that case.
     """
 
     def __init__(
@@ -85,6 +87,15 @@ class UntimedTimeouts:
             for peer in self.layout.nodes
             if peer != node
         }
+        self.underway: list[SlotName] = []  # the other slots in which a patient timer sees traffic
+        if self.layout.has_handler(node, ELAPSE):
+            self.channels[PATIENT_CLOCK] = [(u, v) for u, v in self.layout.channels if u != v]
+            self.underway = [
+                name
+                for name in self.layout.names
+                if isinstance(name, str) and self.layout.has_handler(name, ELAPSE)
+            ]
+            self.underway += [(u, v) for u, v in self.layout.channels if u == v]
         # The slots that the node's handlers may read, and append to.
         self.reads, self.appends = self.layout.handler_accesses(node)
         self.cached_footprint = cache(self.footprint)
@@ -118,7 +129,8 @@ class UntimedTimeouts:
         """Return the accesses of a timeout, with the channels of the peers that `timers` name."""
         channels = [end for peer, ends in self.channels.items() if peer in timers for end in ends]
         observed = self.layout.fault_reads("observe", *channels)
-        return [*self.reads, *channels, *observed], self.appends
+        underway = self.underway if PATIENT_CLOCK in timers else ()
+        return [*self.reads, *channels, *observed, *underway], self.appends
 
     def footprint(self, *peers: str) -> Footprint:
         """Return the footprint while timers for these peers are active.
@@ -127,7 +139,7 @@ class UntimedTimeouts:
         handlers read them anyway.
         """
         ends = [end for peer in peers for end in self.channels[peer] if end not in self.reads]
-        tested = tuple(self.layout.slot[end] for end in ends)
+        tested = tuple(self.layout.slot[end] for end in dict.fromkeys(ends))
         return replace(self.factory.footprint(self.accesses(*peers)), emptiness_only=tested)
 
     def dynamic_footprint(self, state: NodeState) -> Footprint | Disabled:
@@ -142,10 +154,18 @@ class UntimedTimeouts:
     def is_busy(self, slots: SlotValues, timer: str) -> bool:
         """Return whether the timer names a peer with a message in flight, and report it if so."""
         channels = self.channels.get(timer)
-        if not channels or not any(map(self.layout.begin_step(slots).has_traffic, channels)):
-            return False
-        self.on_busy(self.node, timer)
-        return True
+        is_busy = bool(channels and any(map(self.layout.begin_step(slots).has_traffic, channels)))
+        if timer == PATIENT_CLOCK and not is_busy:
+            is_busy = any(self.is_underway(slots, name) for name in self.underway)
+        if is_busy:
+            self.on_busy(self.node, timer)
+        return is_busy
+
+    def is_underway(self, slots: SlotValues, name: SlotName) -> bool:
+        """Return whether this loopback has a message, or this program's loop has paused."""
+        if isinstance(name, str):
+            return PAUSED in self.timers(slots[name])
+        return bool(slots[name])
 
     def act(self, slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
         """Yield the outcomes of each timer that may fire, or else the condition that is not met."""
@@ -160,6 +180,8 @@ class UntimedTimeouts:
             yield self.no_timer(slots[node])
         elif ready:  # every handler deferred its timeout
             yield self.factory.deferral(node, "timeout")
+        elif PATIENT_CLOCK in timers:
+            yield Disabled(f"{'a' if self.is_early else 'no'} message is in flight")
         elif self.is_early:
             yield Disabled(f"a message is in flight between {node} and a peer that it awaits")
         else:

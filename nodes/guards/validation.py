@@ -88,7 +88,7 @@ def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:
     name = kind.__name__
     if isinstance(getattr(kind, "timers", None), property):
         yield Finding(f"{name}.timers is a property, so it is never called; write def timers(self)")
-    if "set_timer" in mentions:
+    if kind._is_program or "set_timer" in mentions:
         return
     if hasattr(kind, "timers") or "timers" in mentions:
         yield Finding(timers_as_data(kind), is_error="timeout" not in mentions)

@@ -1,98 +1,353 @@
-"""A node's clock. Readings are compared by their distance from now, so periodic programs close."""
+"""A program's clock and timers.
+
+Without `latency`, the program moves its own clock: to the next deadline, or by one `tick`. With it,
+the model's ticks move all clocks together, and a timeout only releases the timers that are due.
+`readings.py` explains how much of the time is part of a state.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
-from typing import Any
+import re
+import sys
+from asyncio import TimerHandle
+from collections.abc import Iterable
+from os.path import basename
+from types import FrameType
+from typing import Any, NamedTuple
 
-EPOCH = 1_000_000.0
-NEVER = 1e12
+from roamcheck.nodes.class_node import Effects, Node
+from roamcheck.nodes.timing import CLOCK, OF_CLOCK, PATIENT_CLOCK, RESUMING, TICK_DIVIDES, Precision
+
+from .readings import (
+    CHECKER,
+    EPOCH,
+    LATEST,
+    MICROSECOND,
+    SECOND,
+    Elapsed,
+    Instant,
+    Timestamp,
+    caller,
+    in_unit,
+    module_of,
+    nanoseconds,
+    revealed,
+)
+
+# How much of the current time a state has. At the last level, readings are of type `float` itself.
+RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
+LONG = 50  # steps of one node, after which its time may never stop
+LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
 
 
-class StaleReading(BaseException):
-    """The program computes with a reading whose age is no longer compared."""
+class Timer(NamedTuple):
+    deadline: int
+    handle: TimerHandle
+    # For a warning only. Without ticks, the time that passes between two eras is not explored.
+    era: int
+    place: str
 
 
-class Clock(list[Any]):
-    """`[now, leak, memory, horizon, until]`. A list, so that only its adapter reads it.
+class Clock:
+    """The time of one node. It survives a crash, since a durable attribute may hold a reading."""
 
-    A clock with ticks runs until the latest time that the program has computed; else that is None.
-    """
+    def __init__(self, name: str, precision: Precision) -> None:
+        self.name = name
+        self.precision = precision
+        self.level = ABSOLUTE if precision.limits is None else self.limit("level")
+        self.memory = self.limit("memory")
+        self.now = EPOCH
+        self.step = 0
+        self.tick: int | None = None
+        self.horizon = self.reach = math.inf
+        self.latest = EPOCH
+        self.is_still = False  # whether the last step has only aged readings that were forgotten
+        self.is_patient = False
+        self.last_run = EPOCH  # of the loop
+        self.awaited: Timer | None = None  # the `deciding_timer` when this step began
+        self.era = self.eras = 0
+        self.due: list[TimerHandle] = []  # these run in the loop's next iteration
+        self.pending: list[Timer] = []  # in order of creation
+        self.distant: list[TimerHandle] = []  # beyond the horizon
 
-    __slots__ = ()
-
-    def read(self) -> Instant:
-        return self.at(self[0])
-
-    def at(self, value: float) -> Instant:
-        instant = Instant(round(value, 6))
-        instant.clock = self
-        if self[4] is not None and value < NEVER / 2:
-            self[4] = max(self[4], value + self[2])
-        return instant
+    def configure(self, tick: float | None, horizon: float | None, patient: bool) -> None:
+        self.step += 1
+        self.is_still = False
+        self.is_patient = patient and not self.is_timed
+        if patient and self.is_timed:
+            self.precision.warnings.setdefault(
+                "patient", f"{self.name}.patient has no effect: with latency, durations decide"
+            )
+        self.tick = None if tick is None else max(MICROSECOND, nanoseconds(tick))
+        self.horizon = math.inf if horizon in (None, math.inf) else nanoseconds(horizon or 0)
+        self.reach = math.inf if self.limit("reach") else self.horizon
+        if self.tick is not None:
+            self.precision.warnings.pop(f"reading in __init__ of {self.name}", None)
+            self.need_tick(self.tick)
+        # `__init__` may have set timers.
+        self.distant += [t.handle for t in self.pending if t.deadline - self.now > self.horizon]
+        self.pending = [t for t in self.pending if t.deadline - self.now <= self.horizon]
 
     def compared(self) -> tuple[object, ...]:
-        """Nothing, unless a reading has escaped as a plain number or has been rounded."""
-        now, leak = self[:2]
-        remaining = self[4] and max(0.0, round(self[4] - now, 6))
-        return remaining, *{None: (), "phase": (round(now % 1, 6),), "all": (now,)}[leak]
+        time = self.now if self.level >= ABSOLUTE else self.phase()
+        idle = self.now - self.last_run if self.may_stop else None
+        if self.tick is not None and not self.is_timed and self.level < ABSOLUTE:
+            idle = self.idle_time_left()
+        pending = [(timer.deadline - self.now, timer.handle) for timer in self.pending]
+        return time, idle, tuple(self.due), tuple(pending), tuple(self.distant)
+
+    def phase(self) -> int | None:
+        return self.now % SECOND if self.level == PHASE else None
+
+    @property
+    def is_timed(self) -> bool:
+        return self.precision.tick is not None
+
+    # ---- readings --------------------------------------------------------------------------------
+
+    def read(self, unit: int = SECOND) -> Any:
+        """Return the time in seconds, or with a `unit` of 1 in nanoseconds."""
+        if self.level < ABSOLUTE:
+            return Instant(self, self.now, unit)
+        number = in_unit(self.now, unit)
+        return Timestamp(number) if unit == SECOND and self.level < PLAIN else number
+
+    def read_for(self, frame: FrameType, unit: int = SECOND) -> Any:
+        """Return the time to the code in this frame."""
+        module = module_of(frame)
+        if module.startswith("logging."):  # a record's time influences nothing
+            return in_unit(EPOCH, unit)
+        if self.tick is None and not module.startswith(LIBRARY):
+            self.warn_of_reading(frame)
+        return self.read(unit)
+
+    def warn_of_reading(self, frame: FrameType) -> None:
+        # `__init__` may read the clock before its `tick` is known.
+        kind = "reading" if self.step else f"reading in __init__ of {self.name}"
+        if kind not in self.precision.warnings:
+            start = f"{self.name} reads the clock at {place_of(frame)}, but"
+            self.precision.warnings[kind] = (
+                f"{start} it moves in whole ticks of the model; set tick to the precision that"
+                " matters to the program"
+                if self.is_timed
+                else f"{start} it moves only when a timer fires; set tick to let time pass between"
+                " timers"
+            )
+
+    # ---- remembering more ------------------------------------------------------------------------
+
+    def key(self, subject: str) -> str:
+        return f"{OF_CLOCK}{self.name}: {subject}"
+
+    def limit(self, subject: str) -> int:
+        return (self.precision.limits or {}).get(self.key(subject), 0)
+
+    def need_memory(self, more: float) -> None:
+        if more > 0:
+            # Doubling keeps the number of restarts logarithmic.
+            memory = max(self.memory + math.ceil(round(more, 3)), 2 * self.memory, 1)
+            self.precision.need(self.key("memory"), memory)
+
+    def need_reach(self) -> None:
+        self.precision.need(self.key("reach"), 1)
+
+    def need_phase(self) -> None:
+        self.precision.need(self.key("level"), PHASE)
+
+    def need_absolute(self) -> None:
+        self.precision.need(self.key("level"), ABSOLUTE)
+        if self.name not in self.precision.reasons:
+            self.precision.reasons[self.name] = place_of(sys._getframe(1))
+
+    def need_resolution(self, duration: float) -> None:
+        """Have the model's ticks divide a duration that the program adds or compares."""
+        # What asyncio adds becomes a timer, and counts as one.
+        may_matter = self.is_timed and abs(duration) <= self.horizon
+        if may_matter and not module_of(caller()).startswith(LIBRARY):
+            self.need_tick(abs(duration))
+
+    def need_tick(self, duration: float) -> None:
+        microseconds = round(duration / MICROSECOND)
+        if self.precision.tick is not None and microseconds % self.precision.tick:
+            self.precision.need(f"{TICK_DIVIDES}{microseconds}", 1)
+
+    def inspect(self, complaints: Iterable[object]) -> None:
+        """Use plainer numbers if an error says that some C code did not accept a reading."""
+        for complaint in complaints:
+            arguments = complaint.args if isinstance(complaint, BaseException) else (complaint,)
+            words = {w for text in arguments if type(text) is str for w in re.findall(r"\w+", text)}
+            if words & {Instant.__name__, Elapsed.__name__}:
+                self.need_absolute()
+            elif Timestamp.__name__ in words and self.level == ABSOLUTE:
+                self.precision.need(self.key("level"), PLAIN)
+
+    # ---- timers ----------------------------------------------------------------------------------
+
+    def schedule(self, handle: TimerHandle) -> None:
+        when: Any = handle.when()
+        now = self.read()
+        if when <= now:
+            self.due.append(handle)
+            self.due.sort(key=TimerHandle.when)  # stable: ties run in order of creation
+            return
+        if type(when) is Instant and when.clock is self and when.unit == SECOND:
+            deadline: float = when.exact()
+        elif (seconds := revealed(when)) * SECOND < LATEST:
+            deadline = max(nanoseconds(seconds), self.now + MICROSECOND)
+        else:
+            deadline = math.inf
+        if deadline == math.inf or deadline - self.now > self.horizon:
+            self.distant.append(handle)
+        else:
+            self.pending.append(Timer(int(deadline), handle, self.era, place_of(sys._getframe(1))))
+
+    def next_timer(self) -> Timer | None:
+        return min(self.pending, key=lambda timer: timer.deadline, default=None)
+
+    def has_due(self) -> bool:
+        return any(not handle.cancelled() for handle in self.due)
+
+    def forget_timers(self) -> None:
+        self.due = []
+        self.pending = []
+        self.distant = []
+
+    # ---- the passing of time ---------------------------------------------------------------------
+
+    @property
+    def may_stop(self) -> bool:
+        """Whether only the horizon keeps an idle clock from making new states forever."""
+        is_running = self.is_timed or self.tick is not None
+        return is_running and self.level >= ABSOLUTE and self.horizon < math.inf
+
+    def idle_time_left(self) -> int:
+        """Return for how long ticks make a difference to a state without the absolute time."""
+        end = self.latest + self.memory + 1  # then every reading is forgotten
+        if self.level == PHASE:
+            end = max(end, self.last_run + math.lcm(self.tick or SECOND, SECOND))
+        return max(0, end - self.now)
+
+    def is_ticking(self) -> bool:
+        """Return whether `tick` keeps the clock going. It ends, so that the node can terminate."""
+        if self.tick is None or self.is_timed:
+            return False
+        if self.pending:
+            return True
+        return self.idle_time_left() > 0 if self.level < ABSOLUTE else not self.has_stopped()
+
+    def has_stopped(self) -> bool:
+        if not self.may_stop or self.pending or self.now - self.last_run <= self.horizon:
+            return False
+        self.precision.warnings.setdefault(
+            "stopped",
+            f"the clock of {self.name} stopped whenever the node had been idle for longer than its"
+            " horizon; raise horizon to explore longer waits",
+        )
+        return True
+
+    def elapse(self, duration: int) -> None:
+        """Let time pass, without firing a timer."""
+        self.is_still = not self.pending and self.now > self.latest + self.memory
+        self.is_still |= not self.pending and self.level >= ABSOLUTE
+        if not self.has_stopped():
+            self.now += duration
+            if self.level >= ABSOLUTE and self.step > LONG:
+                self.precision.endless.add(self.name)
+
+    def advance(self) -> None:
+        """Handle a timeout: move the clock, unless the model does, and release what is due."""
+        first = self.next_timer()
+        if not self.is_timed:
+            wait = math.inf if first is None else first.deadline - self.now
+            self.elapse(int(min(wait, self.tick or math.inf)))
+        if first is not None and first.deadline <= self.now:
+            self.era = first.era
+            self.due += [timer.handle for timer in self.pending if timer.deadline <= self.now]
+            self.pending = [timer for timer in self.pending if timer.deadline > self.now]
+
+    def pass_tick(self, microseconds: int) -> None:
+        """Handle a tick of a timed model."""
+        self.elapse(microseconds * MICROSECOND)
+        self.step += 1
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def begin_step(self, effects: Effects) -> None:
+        self.is_still = False
+        self.awaited = self.deciding_timer()
+        if effects.event not in ("start", "timeout"):  # it could come at any time
+            self.era = self.eras = self.eras + 1
+
+    def begin_iteration(self) -> list[TimerHandle]:
+        """Return the timers that the loop runs next."""
+        self.is_still = False
+        self.last_run = self.now
+        due = self.due
+        self.due = []
+        return due
+
+    def deciding_timer(self) -> Timer | None:
+        """Return the timer whose end restarts the node's own timer.
+
+        In a timed model that is the next one. Otherwise a restart only lifts the obligation to fire
+        in the end. That is right for timeouts that are renewed forever, unless an older one waits.
+        """
+        if self.is_timed:
+            return self.next_timer()
+        return self.pending[0] if self.pending and self.tick is None else None
+
+    def finish_step(self, node: Node, effects: Effects, resume: str | None) -> None:
+        """Set the node's timers. `resume` is the one that continues a loop that is not idle."""
+        self.step += 1
+        self.due = [handle for handle in self.due if not handle.cancelled()]
+        self.pending = [timer for timer in self.pending if not timer.handle.cancelled()]
+        self.distant = [handle for handle in self.distant if not handle.cancelled()]
+        for name in RESUMING:
+            if name != resume:
+                Node.cancel_timer(node, name)
+            elif name not in effects.timers:
+                Node.set_timer(node, name)
+        self.set_clock_timer(node, effects)
+        self.awaited = None
+        if self.tick is None and not self.is_timed and "order" not in self.precision.warnings:
+            self.warn_of_order()
+
+    def set_clock_timer(self, node: Node, effects: Effects) -> None:
+        name = PATIENT_CLOCK if self.is_patient else CLOCK
+        timer = self.deciding_timer()
+        if self.is_timed and timer is not None:
+            has_moved = self.awaited is None or self.awaited.deadline != timer.deadline
+            if has_moved or name not in effects.timers:
+                Node.set_timer(node, name, (timer.deadline - self.now) / SECOND)
+        elif self.is_timed or (timer is None and not self.is_ticking()):
+            Node.cancel_timer(node, name)
+        elif timer is not self.awaited or name not in effects.timers:
+            Node.set_timer(node, name)
+
+    def warn_of_order(self) -> None:
+        """Warn if a later arrival of some input could have swapped two timers."""
+        for early in self.pending:
+            for late in self.pending:
+                if early.era > late.era and early.deadline < late.deadline:
+                    self.precision.warnings["order"] = (
+                        f"{self.name}'s timer at {early.place} fires before the one at"
+                        f" {late.place} only because no time passes between timers; set tick to"
+                        " explore both orders"
+                    )
+                    return
 
 
-class Instant(float):
-    __slots__ = ("clock",)
-    __hash__ = float.__hash__
-    clock: Clock
-
-    def compared(self) -> tuple[object, ...]:
-        now, _, memory = self.clock[:3]
-        distance = round(float.__sub__(self, now), 6)
-        return ("never" if distance > NEVER / 2 else "past" if distance < -memory else distance,)
-
-    def value(self) -> float:
-        now, _, memory = self.clock[:3]
-        if (age := round(float.__rsub__(self, now), 6)) > memory:
-            raise StaleReading(f"computes with a clock reading that is {age:g} s old: raise memory")
-        return float.__float__(self)
-
-    def __add__(self, seconds: float) -> Instant:
-        if not isinstance(seconds, int | float):
-            return NotImplemented
-        return self.clock.at(NEVER if seconds > self.clock[3] else self.value() + seconds)
-
-    __radd__ = __add__
-
-    def __sub__(self, other: float) -> float:
-        if isinstance(other, Instant):
-            return round(self.value() - other.value(), 6)
-        return self.clock.at(self.value() - other)
-
-    def __ceil__(self) -> Any:
-        self.clock[1] = self.clock[1] or "phase"
-        return self.clock.at(math.ceil(self.value()))
-
-
-def escaping(name: str) -> Callable[..., Any]:
-    def method(self: Instant, *arguments: object) -> Any:
-        self.clock[1] = "all"
-        return getattr(self.value(), name)(*arguments)
-
-    return method
-
-
-for _name in [
-    "float",
-    "int",
-    "trunc",
-    "floor",
-    "round",
-    "mul",
-    "rmul",
-    "truediv",
-    "floordiv",
-    "mod",
-    "divmod",
-    "neg",
-    "rsub",
-]:
-    setattr(Instant, f"__{_name}__", escaping(f"__{_name}__"))
+def place_of(frame: FrameType) -> str:
+    """Return the innermost file and line outside asyncio and the checker."""
+    outer: FrameType | None = frame
+    # Beyond the callback that the loop is running, the stack is that of the checker's caller.
+    while outer is not None and outer.f_code.co_qualname != "Handle._run":
+        module = module_of(outer)
+        if (
+            not module.startswith(CHECKER)
+            and module.partition(".")[0] not in sys.stdlib_module_names
+        ):
+            return f"{basename(outer.f_code.co_filename)}:{outer.f_lineno}"
+        outer = outer.f_back
+    return "a task of asyncio"

@@ -17,8 +17,10 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.segments import Segment
 
+from .clock import Timer as Pending
 from .discarded import COPIES
 from .frames import Place, place_in, running_frames, suspended_frames
+from .readings import SECOND
 from .waits import Wait, Waits
 
 MAX_BYTES = 48  # characters of one payload
@@ -53,9 +55,11 @@ CURRENT = Current()
 def note_timer(handle: asyncio.TimerHandle) -> None:
     """Tell the witness, if there is one, that the running code has set a timer."""
     if (witness := CURRENT.witness) is not None:
-        seconds = round(float.__sub__(handle.when(), witness.now()), 6)
-        place = place_in(running_frames(sys._getframe()))
-        witness.timers.append((handle, Timer(max(seconds, 0), place)))
+        clock = witness.program._loop.clock
+        # Only a timer that waits can fire in a later step.
+        if clock.pending and (timer := clock.pending[-1]).handle is handle:
+            place = place_in(running_frames(sys._getframe()))
+            witness.timers.append((timer, Timer((timer.deadline - clock.now) / SECOND, place)))
 
 
 class Witness:
@@ -63,15 +67,15 @@ class Witness:
 
     def __init__(self, program: Any) -> None:
         self.program = program
-        self.timers: list[tuple[asyncio.TimerHandle, Timer]] = []  # that are not due yet
+        self.timers: list[tuple[Pending, Timer]] = []  # that are not due yet
         self.tasks: list[asyncio.Task[Any]] = []  # all, so that their addresses stay theirs
         self.names: dict[int, str] = {}  # by address
         self.namesakes: Counter[str] = Counter()
         self.fired: tuple[Timer, ...] = ()
         self.seconds = 0.0
 
-    def now(self) -> float:
-        return float(self.program._loop.clock[0])
+    def now(self) -> int:
+        return int(self.program._loop.clock.now)
 
     @contextmanager
     def watching(self, is_new: bool) -> Iterator[None]:
@@ -80,7 +84,7 @@ class Witness:
             self.timers.clear()
             self.namesakes.clear()
         began = None if is_new else self.now()
-        pending = [pair for pair in self.timers if not pair[0].cancelled()]
+        pending = [pair for pair in self.timers if not pair[0].handle.cancelled()]
         outer, CURRENT.witness = CURRENT.witness, self
         try:
             yield
@@ -88,9 +92,11 @@ class Witness:
             CURRENT.witness = outer
             if began is not None:
                 now = self.now()
-                self.seconds = round(now - began, 6)
-                self.fired = tuple(t for handle, t in pending if float.__le__(handle.when(), now))
-                self.timers = [p for p in self.timers if float.__gt__(p[0].when(), now)]
+                self.seconds = (now - began) / SECOND
+                waiting = {*map(id, self.program._loop.clock.pending)}
+                ended = (pair for pair in pending if id(pair[0]) not in waiting)
+                self.fired = tuple(text for timer, text in ended if timer.deadline <= now)
+                self.timers = [pair for pair in self.timers if id(pair[0]) in waiting]
             self.name_tasks()
 
     def unfinished_tasks(self) -> list[asyncio.Task[Any]]:

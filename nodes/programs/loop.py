@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.class_node import CURRENT, Effects, refers_to
 
-from .clock import NEVER, Clock, Instant
+from .clock import Clock
 from .describe import note_timer
 from .discarded import COPIES
 from .environment import own_finalizers
@@ -21,6 +21,7 @@ from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .refusals import RefusingLoop, refusing
 from .sockets import STAND_INS, Kernel
+from .time_functions import serving_dates
 
 if TYPE_CHECKING:  # the stubs of asyncio omit the private methods that a loop must override
     SelectorLoop = Any
@@ -70,7 +71,6 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         super().__init__(self.kernel)
         self._transports = Forgetful()
         self._asyncgens: set[object] = set()
-        self._scheduled: list[asyncio.TimerHandle] = []
         self._debug = False
 
     def do_nothing(self, *arguments: object) -> None:
@@ -92,7 +92,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         vars(socket).update(STAND_INS)
         sys.set_asyncgen_hooks(None, self._asyncgen_finalizer_hook)
         try:
-            with as_running_loop(self), refusing(effects), own_finalizers(self.finalizers):
+            with (
+                as_running_loop(self),
+                refusing(effects),
+                own_finalizers(self.finalizers),
+                serving_dates(),
+            ):
                 yield
         finally:
             sys.set_asyncgen_hooks(*hooks)
@@ -102,8 +107,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     # ---- time ------------------------------------------------------------------------------------
 
-    def time(self) -> float:
-        return self.clock.read()
+    def time(self) -> Any:
+        return self.clock.read_for(sys._getframe(1))
 
     def call_at(
         self,
@@ -112,29 +117,22 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         *args: Any,
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
-        if not isinstance(when, Instant):
-            self.clock[1] = "all"
-            when = self.clock.at(when)
+        if when is None:
+            raise TypeError("when cannot be None")
         handle = asyncio.TimerHandle(when, callback, args, self, context)
+        self.clock.schedule(handle)
         note_timer(handle)
-        self._scheduled.append(handle)
-        self._scheduled.sort(key=asyncio.TimerHandle.when)  # stable: ties fire in creation order
         return handle
-
-    def deadline(self) -> float:
-        self._scheduled = [handle for handle in self._scheduled if not handle.cancelled()]
-        return float.__float__(self._scheduled[0].when()) if self._scheduled else NEVER
 
     # ---- iterations ------------------------------------------------------------------------------
 
     def is_busy(self) -> bool:
-        return bool(self._ready) or self.deadline() <= self.clock[0] or self.kernel.is_ready()
+        return bool(self._ready) or self.clock.has_due() or self.kernel.is_ready()
 
     def iterate(self) -> None:
         """Like `_run_once`: sockets, then due timers, join the callbacks that are ready."""
         self._process_events(self.kernel.select())
-        while self.deadline() <= self.clock[0]:
-            self._ready.append(self._scheduled.pop(0))
+        self._ready.extend(self.clock.begin_iteration())
         for _ in range(len(self._ready)):
             if not (handle := self._ready.popleft()).cancelled():
                 # A task that was made with `asyncio.Task(...)` first shows here.

@@ -17,7 +17,7 @@ from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.values.identity import SCALARS, attributes
 from roamcheck.nodes.values.text import Verbatim
 
-from .clock import Instant
+from .readings import Elapsed, Instant
 from .settings import Settings
 from .waits import peer_of
 
@@ -119,6 +119,8 @@ def empty_instance(kind: type) -> object | None:
 def summary(value: Any) -> Verbatim:
     if isinstance(value, Instant):
         return Verbatim("<clock reading>")  # its value depends on the way to a state
+    if isinstance(value, Elapsed):
+        return Verbatim(f"<{value.compared()[0]}>")
     if isinstance(value, FunctionType | MethodType):
         return Verbatim(f"<function {getattr(value, '__name__', '?')}>")
     if isinstance(value, BaseException):

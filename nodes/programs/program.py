@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 from inspect import iscoroutinefunction
-from math import inf
 from typing import Any, ClassVar, TypeVar
 
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
+from roamcheck.nodes.timing import PAUSED, RESUMING, SPINNING
 
-from .clock import EPOCH, NEVER, Clock, StaleReading
+from .clock import Clock
 from .discarded import COPIES
 from .environment import ENVIRONMENT
 from .guards import ProgramGuards
@@ -26,15 +26,11 @@ from .readers import READERS
 from .refusals import REFUSED_FUNCTIONS
 from .settings import changed_setting, setting_errors, settings_of
 from .sockets import Kernel
+from .time_functions import TIME_STUBS
 
 T = TypeVar("T")
 OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
 MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
-BUSY = "busy"  # the timer that resumes a loop that has stopped before it was idle
-
-
-def now(program: Program) -> float:
-    return program._loop.time()
 
 
 def unavailable(method: str, advice: str) -> Any:
@@ -60,18 +56,13 @@ class Program(Node):
     horizon: float | None = None  # a timer of more seconds never fires
     tick: float | None = None  # the clock also advances between timers, in steps of this size
     hosts: Mapping[str, str] = {}  # node names by the host names that the program uses
-    memory: float = 0  # the age in seconds up to which a clock reading can be computed with
 
-    stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {
-        "time.monotonic": now,
-        "time.time": now,
-        "time.perf_counter": now,
-    }
+    stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
     _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
     _is_program = True
     _readers = READERS
     _hashes = ConstantHashes
-    _builtin_stubs = ENVIRONMENT | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
+    _builtin_stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
     _program_guards = ProgramGuards
 
     def __init_subclass__(cls, **options: Any) -> None:
@@ -96,8 +87,10 @@ class Program(Node):
         if crashed is not None:
             remains.earlier_lives.append((crashed, remains.tasks))
             remains.tasks = {}
+        clock = Clock(self.name, effects.precision) if crashed is None else crashed["_loop"].clock
+        clock.forget_timers()
         kernel = Kernel(self.name, effects.surroundings)
-        self._loop = loop = Loop(kernel, Clock([EPOCH, None, 0, inf, None]))
+        self._loop = loop = Loop(kernel, clock)
         with loop.running(effects), effects.references.hashes.applied(loop):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
@@ -106,7 +99,7 @@ class Program(Node):
         self._settings = settings = settings_of(self)
         self._overlaps = settings.overlaps  # what is left of that budget
         loop.kernel.set_hosts(settings.hosts, effects)
-        loop.clock[2:] = self.memory, settings.horizon or inf, settings.tick and EPOCH
+        clock.configure(settings.tick, settings.horizon, settings.patient)
         return result
 
     def _require_own(self, effects: Effects, **expected: object) -> None:
@@ -114,6 +107,16 @@ class Program(Node):
         for name, value in expected.items():
             if vars(self).get(name) is not value:
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
+
+    def note(self, to: str, word: Any) -> None:
+        try:
+            super().note(to, word)
+        except ModelError:
+            self._loop.clock.need_absolute()  # a reading can be copied only as a plain number
+            raise
+
+    def _has_only_waited(self) -> bool:
+        return self._loop.clock.is_still
 
     def _unretrieved_error(self) -> BaseException | None:
         return next((task._exception for task in self._loop.failed), None)
@@ -138,14 +141,13 @@ class Program(Node):
         self._step(partial(self._loop.kernel.deliver, sender, connection, message))
 
     def timeout(self, name: str) -> None:
-        def advance() -> None:
-            clock = self._loop.clock
-            clock[0] = round(clock[0] + self.tick, 6) if self.tick else self._loop.deadline()
-
-        if name == BUSY:
+        if name in RESUMING:
             self._step(lambda: None, may_pause=False)
         else:
-            self._step(advance)
+            self._step(self._loop.clock.advance)
+
+    def _elapse(self, microseconds: int) -> None:
+        self._loop.clock.pass_tick(microseconds)
 
     # ---- steps -----------------------------------------------------------------------------------
 
@@ -153,45 +155,34 @@ class Program(Node):
         loop = self._loop
         settings = self._settings
         effects = handler_effects("step")
-        deadline = loop.deadline()
+        loop.clock.begin_step(effects)
         with loop.running(effects), effects.references.hashes.applied(loop):
             loop.context.run(apply_input)
-            self._iterate(effects, may_pause)
+            resume = self._iterate(effects, may_pause)
         self._require_own(effects, _loop=loop, _settings=settings)
         loop.report_lost_tasks(self)
+        loop.clock.inspect([*loop.errors, self._unretrieved_error()])
         for error in loop.errors:
-            if isinstance(error, StaleReading):
-                effects.refuse(str(error))
             raise error
         if name := changed_setting(self, self._settings):
             effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
         loop.kernel.flush(effects)
-        self._set_timers(effects, deadline)
+        loop.clock.finish_step(self, effects, resume)
 
-    def _iterate(self, effects: Effects, may_pause: bool) -> None:
-        """Run the loop until it is idle, or choose to stop earlier so that an input can overlap."""
+    def _iterate(self, effects: Effects, may_pause: bool) -> str | None:
+        """Run the loop until it is idle, or choose to stop earlier so that an input can overlap.
+
+        Returns the timer that resumes it, if it is not idle.
+        """
         loop = self._loop
         for _ in range(MAX_ITERATIONS):
             if loop.errors or effects.refusal or not loop.is_busy():
-                break
+                return None
             if may_pause and self._overlaps and effects.pick(2):
                 self._overlaps -= 1
-                break
+                return PAUSED
             loop.iterate()
-
-    # This names `Node`, since a program may have a `set_timer` of its own.
-    def _set_timers(self, effects: Effects, earlier_deadline: float) -> None:
-        loop = self._loop
-        name = "patient" if self.patient else "clock"
-        if not loop.is_busy():
-            Node.cancel_timer(self, BUSY)
-        elif BUSY not in effects.timers:
-            Node.set_timer(self, BUSY, (0, self.tick or 1))
-        is_ticking = self.tick and loop.clock[0] < loop.clock[4]
-        if (deadline := loop.deadline()) > NEVER / 2 and not is_ticking:
-            Node.cancel_timer(self, name)
-        elif name not in effects.timers or (deadline != earlier_deadline and not self.tick):
-            Node.set_timer(self, name, self.tick or 1)
+        return SPINNING if loop.is_busy() else None
 
 
 def require_program_class(kind: type[Program]) -> None:

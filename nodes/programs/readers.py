@@ -19,7 +19,8 @@ from typing import Any
 from roamcheck.nodes.values.class_layout import Reader
 from roamcheck.nodes.values.interpreter import WORD, read_bytes
 
-from .clock import Clock, Instant
+from .clock import Clock
+from .readings import Elapsed, Instant
 
 # A default name has a counter of the whole process in it, and another may have an address.
 ARBITRARY_NAME = re.compile(r"^Task-\d+$|0x[0-9a-f]{8,}|\d{12,}")
@@ -137,6 +138,7 @@ READERS: dict[type, Reader] = {
     **dict.fromkeys(weakref.ProxyTypes, Reader(read_proxy)),
     GenericAlias: Reader(read_alias, is_value=True),
     Clock: Reader(Clock.compared, is_whole=True),
+    Elapsed: Reader(Elapsed.compared, is_whole=True, is_value=True),
     Instant: Reader(Instant.compared, is_whole=True, is_value=True),
     **dict(helper_readers()),
 }

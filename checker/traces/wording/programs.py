@@ -12,7 +12,7 @@ from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.programs.describe import Scene, Timer
-from roamcheck.nodes.programs.program import BUSY
+from roamcheck.nodes.timing import RESUMING
 
 from .changes import PAUSE, SlotChange
 from .choices import handler_calls, sent_by
@@ -72,7 +72,7 @@ def timer_text(timer: Timer) -> str:
 def timeout_scene(step: TraceStep) -> Scene | None:
     """Return the scene after a step that advances a program's clock; None for any other step."""
     name = step.arguments["node"]
-    if name not in programs_in(step.model, step.before) or step.consumed in (None, BUSY):
+    if name not in programs_in(step.model, step.before) or step.consumed in (None, *RESUMING):
         return None
     before, after = lives_around(step)
     if step.error is None:

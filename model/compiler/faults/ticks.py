@@ -22,13 +22,13 @@ from math import gcd
 
 from roamcheck.model.compiler.durations import format_microseconds, parse_duration
 from roamcheck.model.network import Network
+from roamcheck.nodes.timing import TICK_DIVIDES as TICK_DIVIDES
 
 FEW_TICKS = 100  # in one duration; up to here, widening saves too little
 COARSE_TICKS = 10  # at least so many in the longest duration, when a coarse tick is first chosen
 FIRST_HORIZON = 4
 
-# Keys of the branch limits. The first two end in a number of microseconds.
-TICK_DIVIDES = "the tick divides "
+# Keys of the branch limits. Like TICK_DIVIDES, the first ends in a number of microseconds.
 TICK_AT_MOST = "the widened tick is at most "
 LONGEST = "microseconds in the longest duration"
 HORIZON = "ticks that a long timer counts"

@@ -35,6 +35,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.recording import LINK_DOWN
+from roamcheck.nodes.timing import ELAPSE, PAUSED, SPINNING
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
@@ -95,6 +96,8 @@ class Time(Fault):
         self, node: str, name: str, duration: object, has_fired: bool
     ) -> tuple[str, int, int]:
         """Return a new clock. `has_fired` says that the timer starts again in its own timeout."""
+        if name in (PAUSED, SPINNING):
+            return name, 0, int(name == SPINNING)
         low, high = parse_duration(duration, f"timer {name!r} of {node}")
         self.require_scale_for(low, high)
         # With a period of 0 ticks, a heartbeat would fill a channel while no time passes.
@@ -123,8 +126,11 @@ class Time(Fault):
             return inner
         is_channel = name in self.layout.channels or name in self.layout.further_lanes
         earliest = self.latency[0] if has_minimum_delay(self.layout, name) else 0
+        has_clock = isinstance(name, str) and self.layout.has_handler(name, ELAPSE)
 
         def append(value: Any, items: tuple[Any, ...]) -> Value:
+            if items[0] is TICK and has_clock:  # it runs even while the node is down
+                return inner(aged(value), ((ELAPSE, self.tick),))
             if items[0] is TICK:  # an unordered channel must be sorted again
                 return inner((), aged(value)) if is_channel else aged(value)
             if isinstance(name, str):

@@ -193,7 +193,7 @@ class PropertyResult:
         """
         trace = self.trace
         violation = trace.violation if trace is not None and self.failed else None
-        record = {
+        record: dict[str, Any] = {
             "verdict": self.status,
             "length": None if trace is None else trace.length,
             "shortest": None if trace is None else self.shortest,

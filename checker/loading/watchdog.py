@@ -36,6 +36,7 @@ CALLERS = (
     "roamcheck.model.",
     "roamcheck.checker.live.",
 )
+PROGRAM_MODULE = "roamcheck.nodes.programs.program"
 # Time spent at a breakpoint or in an import does not count.
 EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
 # Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and `interrupts`.
@@ -138,14 +139,15 @@ def configured_timeout() -> float:
 def sample(watches: list[WatchedBlock], previous: dict[FrameType, float]) -> dict[FrameType, float]:
     """Return the age in seconds of each running user call, and interrupt those that are overdue.
 
-    A call is identified by its outermost frame of user code, `frames[0]`. `previous` is the result
+    A call is identified by a frame; see `identifying_frame`. `previous` is the result
     of the last sample; a call that it lacks gets the age 0. `watches` are the active blocks that
     have a timeout, innermost last. A warning is logged once if a block goes on long after its
     timeout.
     """
     ages = {}
     for thread, frames in user_calls().items():
-        age = ages[frames[0]] = previous.get(frames[0], -SAMPLE_INTERVAL) + SAMPLE_INTERVAL
+        call = identifying_frame(frames[0])
+        age = ages[call] = previous.get(call, -SAMPLE_INTERVAL) + SAMPLE_INTERVAL
         # A worker thread has no watch of its own, and may be working for any of them.
         owners = [watch for watch in watches if watch.thread == thread][-1:] or watches
         if age >= owners[-1].timeout:
@@ -158,6 +160,16 @@ def sample(watches: list[WatchedBlock], previous: dict[FrameType, float]) -> dic
         if watch.samples_since_failure == SAMPLES_BEFORE_WARNING:
             LOG.warning("warning: %s", watch.failure)
     return ages
+
+
+def identifying_frame(outermost: FrameType) -> FrameType:
+    """Return the outermost frame of user code or, in a program, the frame of its step.
+
+    The frame is kept until the next sample, and with it its variables. Those of a program's
+    coroutine must not be: when they are dropped, a finalizer may close a connection.
+    """
+    callers = (frame for frame, _ in walk_stack(outermost))
+    return next((f for f in callers if f.f_globals.get("__name__") == PROGRAM_MODULE), outermost)
 
 
 def user_calls() -> dict[int, list[FrameType]]:

@@ -5,6 +5,7 @@ The standard library gets the real answers: it needs them for its own bookkeepin
 
 from __future__ import annotations
 
+import logging
 import os
 import platform
 import sys
@@ -19,7 +20,7 @@ from typing import Any
 from zlib import crc32
 
 from roamcheck.nodes.analysis.origins import top_level
-from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.class_node import CURRENT, Node
 
 MAX_PROCESS_ID = 2**22  # as on Linux
 # These read files or ask the system, but only for facts that stay the same during a check.
@@ -28,6 +29,7 @@ INSTALLATION_MODULES = (
     *("pkg_resources", "pkgutil", "platform", "sysconfig", "mimetypes", "zoneinfo", "gettext"),
 )
 REAL_PLATFORM = platform.uname
+INIT_LOG_RECORD = logging.LogRecord.__init__
 
 
 def process_id(node: Node) -> int:
@@ -52,6 +54,15 @@ def platform_names(node: Node) -> platform.uname_result:
 def register_nothing(_node: Node, function: object, /, *_: object, **__: object) -> object:
     """Stand in for `atexit.register`. A node never exits, and the checker's exit is not its own."""
     return function
+
+
+def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
+    """Give a record the real time. It is only shown, and must not count as a use of the clock."""
+    previous = CURRENT.set(None)
+    try:
+        INIT_LOG_RECORD(*arguments, **options)
+    finally:
+        CURRENT.reset(previous)
 
 
 def for_programs(name: str, answer: Callable[..., Any]) -> Callable[..., Any]:
@@ -86,6 +97,7 @@ if hasattr(os, "uname"):
     REAL_SYSTEM = os.uname()
     ANSWERS["os.uname"] = system_names
 ENVIRONMENT = {name: for_programs(name, answer) for name, answer in ANSWERS.items()}
+ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record
 
 
 @contextmanager

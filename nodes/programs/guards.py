@@ -24,9 +24,10 @@ from roamcheck.nodes.guards.watches import Watch
 from .environment import INSTALLATION_MODULES
 from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, find_caller, refuse, stop
 from .remedies import SUGGESTED_STUBS, Obstacle, report, suggested_stub
+from .sockets import STAND_INS
 
 T = TypeVar("T")
-SOCKET_CLASS = socket.socket
+REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
 # The advice, by function, as the profile hook names it.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
 WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they block
@@ -157,8 +158,8 @@ def leave_program() -> ExitStack:
     undo = ExitStack()
     undo.callback(effects.definition.stubs.__enter__)
     effects.definition.stubs.__exit__()
-    undo.callback(setattr, socket, "socket", socket.socket)
-    socket.socket = SOCKET_CLASS  # type: ignore[misc]
+    undo.callback(vars(socket).update, {name: getattr(socket, name) for name in REAL_MEMBERS})
+    vars(socket).update(REAL_MEMBERS)
     undo.callback(CURRENT.reset, CURRENT.set(None))
     return undo
 

@@ -4,6 +4,7 @@ import sys
 
 import pytest
 
+from support.commands import roamcheck
 from support.one_program import OneProgram
 
 LIBRARY = """
@@ -77,3 +78,27 @@ def test_a_detached_finalizer_is_another_state(tmp_path):
         self.result = finalizer.alive
     """
     assert not OneProgram(body, "subject.result", "class Resource: pass").check(tmp_path).ok
+
+
+@pytest.mark.integration
+def test_logs_are_shown_once_and_a_trace_with_a_process_id_replays(tmp_path):
+    body = """
+        self.pid = os.getpid()
+        logging.getLogger("app").warning("first")
+        await asyncio.sleep(1)
+        logging.getLogger("app").error("second")
+    """
+    path = OneProgram(body, "False", "logging.basicConfig(force=True)").write(tmp_path)
+    done = roamcheck("check", path, cwd=tmp_path)
+    assert done.returncode == 1
+    assert done.stderr.count("WARNING app: first") == done.stderr.count("ERROR app: second") == 1
+    (trace,) = tmp_path.glob("roamcheck-traces/*.jsonl")
+    replayed = roamcheck("replay", trace, "--model", path, cwd=tmp_path)
+    assert "error" not in replayed.stderr
+
+
+def test_logging_does_not_keep_a_periodic_program_from_converging(tmp_path):
+    body = "while True:\n    logging.getLogger('app').warning('tick')\n    await asyncio.sleep(1)"
+    result = OneProgram(body).check(tmp_path)
+    assert result.ok
+    assert not result.warnings

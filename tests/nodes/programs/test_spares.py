@@ -4,7 +4,9 @@ import asyncio
 import gc
 
 from roamcheck import Network, Program
+from roamcheck.checker.loading.watchdog import WatchedBlock, sample
 from roamcheck.model.classes.calls import ScriptedCall
+from roamcheck.model.classes.live import LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.outcomes import HandlerCall
 
@@ -67,3 +69,31 @@ def test_a_spare_that_a_finalizer_has_changed_is_not_used():
     finally:
         if was_enabled:
             gc.enable()
+
+
+class Resource:
+    def __init__(self, program):
+        self.program = program
+
+    def __del__(self):
+        self.program.is_released = True
+
+
+SAMPLES = []
+
+
+class Sampled(Program):
+    is_released = False
+
+    async def main(self):
+        _resource = Resource(self)
+        SAMPLES.append(sample([WatchedBlock(0, 5)], {}))
+
+
+def test_the_watchdog_keeps_no_variable_of_a_program_alive():
+    definition = ClassNodes(Network({"p": Sampled()}), merges_dicts=False).define("p", Sampled())
+    live = LiveNode(definition, uses_stubs=True)
+    live.handle(HandlerCall("p", "start"))
+    assert SAMPLES[-1]
+    assert live.node.is_released
+    SAMPLES.clear()

@@ -308,7 +308,8 @@ class LocalStateTable:
     ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
         state, call, script = derivation
-        self.runs += 1
+        if not definition.kind._is_program:  # programs see to their own collection
+            self.runs += 1
         if self.runs >= self.runs_per_collection and not gc.isenabled():
             self.collect_garbage()
         node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)

@@ -11,6 +11,7 @@ from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
 
+from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
@@ -185,6 +186,7 @@ class Program(Node):
         return SPINNING if loop.is_busy() else None
 
 
+@class_cache
 def require_program_class(kind: type[Program]) -> None:
     """Refuse a class without a `main`, or with a method that the network would call."""
     if kind.main is Program.main or not iscoroutinefunction(kind.main):

@@ -26,6 +26,7 @@ nav:
       - Choosing a fault model: docs/guides/faults.md
       - Recipes: docs/guides/recipes.md
       - Checking a library: docs/guides/libraries.md
+      - Checking an asyncio program: docs/guides/asyncio.md
       - Testing with pytest: docs/guides/tests.md
       - Continuous integration: docs/guides/ci.md
       - Traces: docs/guides/traces.md
@@ -69,6 +70,7 @@ nav:
       - Checks of the repair: docs/findings/repair-checks.md
       - Simulation and TCP runs: docs/findings/evaluation.md
       - Failures in h2: docs/findings/h2.md
+      - Failures in asyncio libraries: docs/findings/asyncio.md
   - Development:
       - Architecture: ARCHITECTURE.md
       - Contributing: CONTRIBUTING.md

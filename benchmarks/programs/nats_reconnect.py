@@ -1,0 +1,65 @@
+"""nats-py subscribes while its connection can break. It must end up connected and subscribed."""
+
+import asyncio
+from contextlib import suppress
+
+import nats
+
+from roamcheck import Network, Program
+
+
+class Server(Program):
+    overlaps = 0
+
+    def __init__(self):
+        self.subscribers = []
+
+    async def main(self):
+        await asyncio.start_server(self.serve, port=4222)
+
+    async def serve(self, reader, writer):
+        writer.write(b'INFO {"max_payload":1024}\r\n')
+        with suppress(ConnectionError):
+            while line := await reader.readline():
+                if line.startswith(b"PING"):
+                    writer.write(b"PONG\r\n")
+                elif line.startswith(b"SUB"):
+                    self.subscribers.append(writer)
+        self.subscribers = [other for other in self.subscribers if other is not writer]
+        writer.close()
+
+
+async def ignore_error(error):
+    pass
+
+
+class Client(Program):
+    horizon = 10  # excludes the pings, which are counted
+    patient = True
+    stubs = {
+        "nats.nuid.randbelow": lambda node, limit: 0,
+        "nats.nuid.token_bytes": lambda node, size: bytes(size),
+        "nats.aio.client.shuffle": lambda node, servers: None,
+    }
+
+    def __init__(self, overlaps):
+        self.overlaps = overlaps
+
+    async def main(self):
+        self.nats = await nats.connect("nats://server:4222", error_cb=ignore_error)
+        await self.nats.subscribe("news")
+
+
+def subscribed_once(server):
+    return len(server.subscribers) == 1
+
+
+def nats_reconnect(disconnects=1, overlaps=0):
+    nodes = {"client": Client(overlaps), "server": Server()}
+    return Network(
+        nodes,
+        transport="tcp",
+        disconnects=disconnects,
+        early_timeouts=0,
+        eventually_always=[subscribed_once],
+    )

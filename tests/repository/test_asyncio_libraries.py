@@ -1,0 +1,81 @@
+"""The asyncio examples and library models have their documented verdicts.
+
+Only redis and aiohttp are development dependencies. The other cases run if their release is there.
+"""
+
+import subprocess
+import sys
+from importlib.metadata import distributions
+from pathlib import Path
+
+import pytest
+
+from roamcheck import check, load, replay
+
+ROOT = Path(__file__).parents[2]
+EXAMPLES = ROOT / "examples" / "programs"
+MODELS = ROOT / "benchmarks" / "programs"
+SCRIPTS = ROOT / "docs" / "findings" / "scripts"
+pytestmark = pytest.mark.integration
+
+
+def require(release):
+    name, version = release.split("==")
+    if version not in [found.version for found in distributions(name=name)]:
+        pytest.skip(f"needs {release}")
+
+
+def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
+    model = EXAMPLES / "payment.py"
+    trace = check(model, first=True).assert_violated("charged_once")["charged_once"].trace
+    trace.save(tmp_path / "trace.jsonl")
+    assert replay(tmp_path / "trace.jsonl", model).length == trace.length
+
+
+def test_the_redis_example_gets_the_wrong_reply():
+    require("redis==4.5.3")
+    check(EXAMPLES / "redis_reply.py", first=True).assert_violated("own_reply")
+
+
+@pytest.mark.parametrize(
+    ("release", "model", "params", "violated"),
+    [
+        ("aiohttp==3.14.5", "aiohttp_pool", {}, "finishes"),
+        ("aiohttp==3.14.5", "aiohttp_pool", {"repaired": True}, None),
+        ("aiomysql==0.3.2", "aiomysql_pool", {}, "finishes"),
+        ("aiomcache==0.8.2", "aiomcache_cancel", {}, "own_reply"),
+        ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),
+        ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {"cancels": False}, None),
+        ("async-lru==2.5.0", "async_lru_cancel", {}, None),
+        ("anyio==4.16.0", "anyio_streams", {}, None),
+        ("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
+        ("httpx==0.29.0", "httpx_pool", {}, "no_exception"),
+    ],
+    ids=str,
+)
+def test_a_library_has_its_documented_verdict(release, model, params, violated):
+    require(release)
+    result = check(load(MODELS / f"{model}.py", params=params), first=True)
+    if violated:
+        result.assert_violated(violated)
+    else:
+        result.assert_holds()
+
+
+@pytest.mark.parametrize(
+    ("release", "script", "right", "wrong"),
+    [
+        ("aiohttp==3.14.5", "aiohttp_hang", "finishes", "hangs"),
+        ("httpx==0.29.0", "httpx_hang", "200", "PoolTimeout"),
+        ("aiomysql==0.3.2", "aiomysql_hang", "finishes", "hangs"),
+        ("aiomcache==0.8.2", "aiomcache_reply", "b'b'", "None"),
+        ("aiosmtplib==5.1.3", "aiosmtplib_reply", "b", "a"),
+        ("anyio==4.16.0", "anyio_item", "kept", "lost"),
+    ],
+)
+def test_a_script_fails_only_with_its_cancellation(release, script, right, wrong):
+    require(release)
+    path = SCRIPTS / f"{script}.py"
+    assert "roamcheck" not in path.read_text(encoding="utf-8")
+    output = subprocess.check_output([sys.executable, path], text=True)
+    assert [line.split()[-1] for line in output.splitlines()] == [right, wrong]

@@ -32,7 +32,8 @@ from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.values.identity import identity, is_same
 
 from .deadline import Deadline, OutOfTime
-from .parts import GrownPart, Parts, message_kind
+from .growth import GrownPart
+from .parts import Parts, message_kind
 from .sizes import fault_of
 
 BATCHES = 4
@@ -41,6 +42,7 @@ MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
 TRIAL_ROUNDS = 12
 MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
+PROGRAM_ROUNDS = 128  # in place of that, since each step of a program costs milliseconds
 MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
 STEPS_PER_SIZE_TEST = 4  # measuring is slow
@@ -283,8 +285,9 @@ class CycleSearch:
             # This has its own allowance, so that the sample runs cannot leave it without steps.
             granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
             allowance = replace(self.budget, steps=granted)
+            most = PROGRAM_ROUNDS if self.network.has_programs() else MAX_ROUNDS
             try:
-                goes_on = self.pump(candidate.steps, states, MAX_ROUNDS, allowance)
+                goes_on = self.pump(candidate.steps, states, most, allowance)
             except OutOfSteps:
                 goes_on = len(states) > MIN_ROUNDS
                 self.has_open_run = True
@@ -346,6 +349,8 @@ class CycleSearch:
 
     def advice(self, part: GrownPart, steps: Sequence[TraceStep]) -> str:
         """Return the remedies that apply to this cycle and this network."""
+        if part.advice is not None:
+            return part.advice
         remedies = []
         actions = {step.action for step in steps}
         has_move = any(fault_of(step.step) == "may" for step in steps)
@@ -353,6 +358,8 @@ class CycleSearch:
             remedies.append("bound it in the model")
         elif "timeout" in actions:
             remedies.append("limit the retries or rounds of the timer")
+            if self.network.has_programs():
+                remedies.append("set patient = True in its program")
         else:
             remedies.append("limit what is sent")
         if has_move and self.network.at_most == ALL:

@@ -9,9 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter, deque
 from collections.abc import Iterator, Mapping, Sequence, Sized
-from dataclasses import dataclass
 from enum import Enum
-from itertools import pairwise
 from typing import Any
 
 from roamcheck.checker.traces.links import LinkSlots
@@ -20,20 +18,16 @@ from roamcheck.checker.traces.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.segments import Segment
 from roamcheck.nodes.values.identity import attributes, identity
 from roamcheck.nodes.values.snapshot import is_snapshot, unpack
+
+from .growth import GrownPart, is_rising, per_round
 
 NUMBER = re.compile(r"\d+(?:\.\d+)?")
 MAX_KINDS_NAMED = 3
 MAX_WORDS = 50_000  # in the text of one value
 MAX_DECIMAL_BITS = 2_000  # Python refuses to print much larger integers in decimal
-
-
-@dataclass(frozen=True, slots=True)
-class GrownPart:
-    name: str
-    adds: str | None = None  # in each round
-    queue: Slot | None = None  # its slot, if it is a queue that got longer
 
 
 class Parts:
@@ -87,6 +81,11 @@ class Parts:
         if slot in self.queues and is_rising([*map(len, values)]):
             yield GrownPart(name, added_messages(values, rounds), slot)
             return
+        if is_program(values[-1]):
+            from .programs import grown_in_program  # imports asyncio
+
+            yield from filter(None, [grown_in_program(label, [v.node for v in values], rounds)])
+            return
         texts = [self.texts(slot, value) for value in values]
         for attribute in texts[-1]:
             history = [text.get(attribute, "") for text in texts]
@@ -97,6 +96,11 @@ class Parts:
                 yield GrownPart(f"attribute {attribute} of {label}", added_amount(live, rounds))
             else:
                 yield GrownPart(f"content of a message in {label}" if slot in self.queues else name)
+
+
+def is_program(value: object) -> bool:
+    """Return whether the value of a slot is a `Program`."""
+    return isinstance(value, NodeState) and is_snapshot(value.node) and value.node.kind._is_program
 
 
 def attribute_texts(node: Any) -> dict[str, str]:
@@ -141,17 +145,6 @@ def magnitude(text: str) -> float:
     return sum(map(float, NUMBER.findall(text)))
 
 
-def is_rising(numbers: Sequence[float]) -> bool:
-    return all(before < after for before, after in pairwise(numbers))
-
-
-def per_round(amounts: Sequence[int], rounds: int) -> int | None:
-    """Return what each round adds to three amounts that are `rounds` apart, if it is constant."""
-    first, middle, last = amounts
-    step, remainder = divmod(last - middle, rounds)
-    return step if step and not remainder and middle - first == last - middle else None
-
-
 def added_amount(values: Sequence[Any], rounds: int) -> str | None:
     """Return what a round adds to a number or container, such as "1" or "2 items"."""
     if all(type(value) is int for value in values):
@@ -180,6 +173,8 @@ def added_messages(queues: Sequence[Any], rounds: int) -> str | None:
 def message_kind(item: Any) -> str:
     """Return the class of a message, or the string that it is or begins with."""
     message = unpack(payload(item))
+    if isinstance(message, Segment):  # of a program's connection
+        return "write" if message.kind == "data" else message.kind
     tag = message[0] if type(message) in (tuple, list) and message else message
     if isinstance(tag, str):
         return repr(tag)

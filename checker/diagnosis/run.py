@@ -39,6 +39,7 @@ EFFORT_PER_STATE = 5
 MIN_EFFORT = 2_000
 MAX_EFFORT = 20_000
 NOTE_EFFORT = 4_000  # less, because the search may yet finish
+PROGRAM_EFFORT = 4_000  # at most, since each step of a program costs milliseconds
 MIN_SAMPLE_STEPS = 4_000
 
 
@@ -53,6 +54,8 @@ def diagnose(
     from .cycles import Budget, CycleSearch
     from .sizes import CountingBuilder, count_states, factors
 
+    if system.network.has_programs():
+        max_effort = min(max_effort, PROGRAM_EFFORT)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
     budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
@@ -70,6 +73,7 @@ def diagnose(
             states=whole.states if whole.is_complete else None,
             runs=runs,
             factors=tuple(factors(builder, whole, searched, effort, deadline)),
+            overlapping=whole.overlapping,
         )
     except OutOfTime:
         raise

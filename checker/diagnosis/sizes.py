@@ -23,6 +23,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
 
 from .deadline import Deadline
+from .parts import is_program
 
 # The keywords of `Network` whose steps have an action of their own. Other faults name their budget.
 KEYWORDS = {
@@ -55,6 +56,7 @@ class Count:
     by_depth: list[int]  # the number of states up to each depth that was fully discovered
     faults: list[str]  # the keywords of those that the model has
     clocks: Factor | None
+    overlapping: tuple[str, ...]  # the programs with a budget of overlaps
 
 
 def fault_of(step: Step) -> str | None:
@@ -100,9 +102,19 @@ def count_states(
             by_depth=search.levels[1:],
             faults=sorted({*filter(None, map(fault_of, steps))}),
             clocks=None if without else clock_factor(search),
+            overlapping=overlapping_programs(model),
         )
 
     return builder.with_model(count)
+
+
+def overlapping_programs(model: Model) -> tuple[str, ...]:
+    values: Any = model.initial_states[0]
+    return tuple(
+        spec.name
+        for spec, value in zip(model.layout.slots, values, strict=True)
+        if is_program(value) and value.node.restore().overlaps
+    )
 
 
 def factors(

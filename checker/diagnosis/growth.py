@@ -1,0 +1,28 @@
+"""A part of a state that has grown, and the arithmetic that tells."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from roamcheck.model.interface import Slot
+
+
+@dataclass(frozen=True, slots=True)
+class GrownPart:
+    name: str
+    adds: str | None = None  # in each round
+    queue: Slot | None = None  # its slot, if it is a queue that got longer
+    advice: str | None = None  # if this kind of part has remedies of its own
+
+
+def is_rising(numbers: Sequence[float]) -> bool:
+    return all(before < after for before, after in pairwise(numbers))
+
+
+def per_round(amounts: Sequence[int], rounds: int) -> int | None:
+    """Return what each round adds to three amounts that are `rounds` apart, if it is constant."""
+    first, middle, last = amounts
+    step, remainder = divmod(last - middle, rounds)
+    return step if step and not remainder and middle - first == last - middle else None

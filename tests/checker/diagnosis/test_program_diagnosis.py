@@ -1,0 +1,126 @@
+"""Why the search of a program does not end, in the program's own terms."""
+
+import asyncio
+import time
+import zlib
+
+import pytest
+
+from roamcheck import Network, Program, check
+
+pytestmark = pytest.mark.integration
+
+
+class Periodic(Program):
+    overlaps = 0
+
+    async def main(self):
+        while True:
+            await asyncio.sleep(1)
+            self.beat()
+
+    def beat(self):
+        pass
+
+
+class InAttribute(Periodic):
+    count = 0
+
+    def beat(self):
+        self.count += 2
+
+
+class InVariable(Periodic):
+    async def main(self):
+        attempts = 0
+        while True:
+            await asyncio.sleep(1)
+            attempts += 1
+
+
+class Session:
+    def __init__(self):
+        self._sequence = 0
+
+    async def keep_alive(self):
+        while True:
+            await asyncio.sleep(1)
+            self._sequence += 1
+
+
+class InLibrary(Periodic):
+    async def main(self):
+        await asyncio.create_task(Session().keep_alive())
+
+
+class Ignoring(InLibrary):
+    ignore = ("_sequence",)
+
+
+class Unreadable(Periodic):
+    def __init__(self):
+        self.compressor = zlib.compressobj()
+
+
+class Absolute(Periodic):
+    def beat(self):
+        int(time.time())
+
+
+def diagnosis_of(**nodes):
+    return check(Network(nodes, transport="tcp"), max_states=10).stats.diagnosis
+
+
+@pytest.mark.parametrize(
+    ("program", "part", "adds", "advice"),
+    [
+        (InAttribute, "attribute count of a", "2", "add 'count' to `ignore`"),
+        (InVariable, "variable attempts of main() in a", "1", "Make the program end"),
+        (InLibrary, "attribute _sequence of Session in a", "1", "add '_sequence' to `ignore`"),
+        (Unreadable, "history of inputs of a", None, "zlib.Compress"),
+        (Absolute, "clock of a", None, "absolute time"),
+    ],
+)
+def test_the_growing_part_is_named(program, part, adds, advice):
+    cycle = diagnosis_of(a=program()).cycle
+    assert (cycle.part, cycle.adds) == (part, adds)
+    assert advice in cycle.advice
+
+
+def test_the_advice_to_ignore_ends_the_search():
+    assert diagnosis_of(a=Ignoring()) is None
+
+
+class Listener(Program):
+    async def main(self):
+        await asyncio.start_server(self.serve, port=1)
+
+    async def serve(self, reader, writer):
+        while await reader.readline():
+            pass
+
+
+class Pinger(Periodic):
+    def __init__(self, pings=None, patient=False):
+        self.pings = pings
+        self.patient = patient
+
+    async def main(self):
+        _, writer = await asyncio.open_connection("b", 1)
+        while self.pings != 0:
+            self.pings = self.pings and self.pings - 1
+            await asyncio.sleep(1)
+            writer.write(b"ping\n")
+        writer.close()
+
+
+def test_heartbeats_that_pile_up_get_advice_that_ends_the_search():
+    assert "patient = True" in diagnosis_of(a=Pinger(), b=Listener()).cycle.advice
+    network = Network({"a": Pinger(patient=True), "b": Listener()}, transport="tcp")
+    assert check(network, max_states=1_000).stats.complete
+
+
+def test_a_finite_model_is_told_whose_overlaps_cost_states():
+    diagnosis = diagnosis_of(a=Pinger(pings=1), b=Listener())
+    assert diagnosis.kind == "finite"
+    assert "The overlaps of b multiply" in diagnosis.lines()[-2]

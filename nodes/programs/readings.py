@@ -116,7 +116,7 @@ class Reading:
         return 0
 
     def __bool__(self) -> bool:
-        return bool(self != 0)
+        return bool(self.compare(0, operator.ne))
 
     def __index__(self) -> int:
         return int(self.revealed())

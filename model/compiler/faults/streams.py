@@ -66,7 +66,7 @@ class StreamExecution(TcpExecution):
             yield from super().serve_request(node)
             return
         queue = self.requests(node)
-        outcomes: list[Outcome] = []
+        outcomes: list[Outcome | Disabled] = []
         for index, request in enumerate(queue):
             branch = self.fork()
             branch.values["wish", node, ""] = queue[:index] + queue[index + 1 :]
@@ -91,8 +91,8 @@ class StreamExecution(TcpExecution):
         timed: object = request
         if not isinstance(timed, Timed):
             return segment
-        append: Any = self.layout.slot_specs[self.layout.slot[channel]].append
-        (new,) = append((), (segment,))
+        layout: Any = self.layout  # only that of a network has time, and `slot_specs`
+        (new,) = layout.slot_specs[layout.slot[channel]].append((), (segment,))
         age = new.latest - timed.latest
         return Timed(segment, max(0, new.earliest - age), timed.latest)
 

@@ -47,6 +47,8 @@ def test_the_redis_example_gets_the_wrong_reply():
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {}, "own_reply"),
         ("aiosmtplib==5.1.3", "aiosmtplib_cancel", {"cancels": False}, None),
         ("async-lru==2.5.0", "async_lru_cancel", {}, None),
+        ("aiolimiter==1.3.0", "aiolimiter_cancel", {}, None),
+        ("nats-py==2.17.0", "nats_reconnect", {}, None),
         ("anyio==4.16.0", "anyio_streams", {}, None),
         ("anyio==4.16.0", "anyio_streams", {"native": True}, "delivered"),
         ("httpx==0.29.0", "httpx_pool", {}, "no_exception"),

@@ -16,7 +16,8 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.live.programs import program_shape
 from roamcheck.checker.live.structure import SINGLETONS, parts_of
-from roamcheck.nodes.programs.clock import Clock, Instant
+from roamcheck.nodes.programs.clock import Clock
+from roamcheck.nodes.programs.readings import Reading
 
 from .growth import GrownPart, is_rising, per_round
 
@@ -99,7 +100,7 @@ def totals(program: Any) -> Counter[Place]:
 
 
 def is_leaf(value: object) -> bool:
-    return value is None or isinstance(value, (*SINGLETONS, Logger, Instant))
+    return value is None or isinstance(value, (*SINGLETONS, Logger, Reading))
 
 
 def items_of(value: Any) -> list[Any]:

@@ -22,12 +22,14 @@ from traceback import walk_stack
 from types import FrameType
 
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
+from roamcheck.nodes.progress import PROGRESS
 
 LOG = logging.getLogger("roamcheck")
 TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
 DEFAULT_TIMEOUT = 5.0  # seconds
 SAMPLE_INTERVAL = 0.2  # seconds
 SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
+SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
 MAX_FRAMES_NAMED = 4
 CALLERS = (
     "roamcheck.native.",
@@ -91,13 +93,19 @@ class Watchdog:
         """Sample all stacks periodically, until no block is being watched."""
         # The seconds for which each call of user code has run, by its outermost frame.
         ages: dict[FrameType, float] = {}
+        steps = PROGRESS.steps
+        pause = 0  # the samples that are still to be left out
         while True:
             time.sleep(SAMPLE_INTERVAL)
             with self.lock:
                 if not (watches := self.watches[:]):
                     self.is_running = False
                     return
-            ages = sample(watches, ages)
+            if steps != PROGRESS.steps:
+                steps = PROGRESS.steps
+                pause = SAMPLES_AFTER_PROGRESS
+            ages = {} if pause else sample(watches, ages)
+            pause = max(0, pause - 1)
 
 
 WATCHDOG = Watchdog()

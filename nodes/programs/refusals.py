@@ -22,6 +22,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.class_node import Effects
+from roamcheck.nodes.progress import PROGRESS
 
 from .remedies import Obstacle
 
@@ -92,6 +93,7 @@ def refusing(effects: Effects | None) -> Iterator[None]:
     The finalizers of discarded copies have no effects, and are only stopped.
     """
     install_audit_hook()
+    PROGRESS.steps += 1
     previous = RUNNING.is_refusing, RUNNING.effects
     RUNNING.is_refusing = True
     RUNNING.effects = effects

@@ -252,7 +252,8 @@ class Clock:
         self.is_still |= not self.pending and self.level >= ABSOLUTE
         if not self.has_stopped():
             self.now += duration
-            if self.level >= ABSOLUTE and self.step > LONG:
+            idles_forever = not self.pending and not self.may_stop
+            if self.level >= ABSOLUTE and (idles_forever or self.step > LONG):
                 self.precision.endless.add(self.name)
 
     def advance(self) -> None:

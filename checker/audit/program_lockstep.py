@@ -31,12 +31,34 @@ class ProgramLockstep(NetworkLockstep):
 
     def run(self, budget: int, max_length: int) -> Disagreement | None:
         for spent in range(0, budget, STEPS_PER_COLLECTION):
-            self.thawed.clear()  # a collection may change them
-            with uncollected():
-                found = super().run(min(STEPS_PER_COLLECTION, budget - spent), max_length)
+            found = self.run_confirmed(min(STEPS_PER_COLLECTION, budget - spent), max_length)
             if found is not None:
                 return found
         return None
+
+    def run_confirmed(self, budget: int, max_length: int) -> Disagreement | None:
+        """Return a disagreement only if the same executions show one again.
+
+        A thread that samples stacks, such as the watchdog, may hold a frame for a moment, and so
+        move a finalizer out of its step. A fault of the search is repeatable.
+        """
+        rng_state = self.executor.rng.getstate()
+        taken = {*self.taken}
+        agreed = self.agreed
+        if self.run_uncollected(budget, max_length) is None:
+            return None
+        self.executor.rng.setstate(rng_state)
+        self.taken = taken
+        self.agreed = agreed
+        self.compared.clear()
+        return self.run_uncollected(budget, max_length)
+
+    def run_uncollected(self, budget: int, max_length: int) -> Disagreement | None:
+        self.thawed.clear()  # a collection may change them
+        self.current = {}
+        self.disabled_on.clear()
+        with uncollected():
+            return super().run(budget, max_length)
 
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
         if not live.kind._is_program:

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import Network, Program, check
+from roamcheck.checker.live.live_nodes import LiveState
 from roamcheck.nodes.programs.readers import READERS
 
 pytestmark = pytest.mark.integration
@@ -113,3 +114,20 @@ def test_the_audit_does_not_move_a_finalizer(is_cyclic):
     result = check(Network({"a": Dropper(is_cyclic)}, always=[is_anything]), audit=1_200)
     assert result.audit.disagreement is None, result
     assert result.audit.steps == 1_200
+
+
+def test_a_disturbance_that_does_not_recur_is_no_disagreement(monkeypatch):
+    restore = LiveState.restore
+    disturbed = []
+
+    def disturb_once(state):
+        program = restore(state)
+        if state.history.length == 2 and not disturbed:
+            disturbed.append(state)
+            program.freed = not program.freed
+        return program
+
+    monkeypatch.setattr(LiveState, "restore", disturb_once)
+    result = check(Network({"a": Dropper(is_cyclic=False)}, always=[is_anything]))
+    assert disturbed
+    assert result["is_anything"].status == "holds"

@@ -20,6 +20,7 @@ from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.programs.discarded import COPIES
 from roamcheck.nodes.programs.readers import READERS as FREEZER_READERS
+from roamcheck.nodes.values.adapters import frame_variables
 from roamcheck.nodes.values.class_layout import Reader
 
 from .structure import Shape, shape_of
@@ -33,13 +34,8 @@ HELPERS = ("TaskStepMethWrapper", "FutureIter", "coroutine_wrapper", "async_gene
 def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
     if frame is None:
         return {}
-    variables = frame.f_locals
     position = {"(code)": frame.f_code, "(line)": frame.f_lineno, "(instruction)": frame.f_lasti}
-    parts = {**position, "(awaited)": awaited, **variables}
-    # Before Python 3.13 the frame keeps this copy, which would delay the finalizers of old values.
-    if type(variables) is dict:
-        variables.clear()
-    return parts
+    return {**position, "(awaited)": awaited, **frame_variables(frame)}
 
 
 def read_future(future: Any) -> dict[str, Any]:

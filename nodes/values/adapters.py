@@ -14,6 +14,7 @@ import gc
 import io
 import itertools
 import re
+import sys
 import threading
 import types
 import warnings
@@ -26,6 +27,7 @@ from functools import partial
 from itertools import chain
 from operator import attrgetter
 from struct import Struct, calcsize
+from types import FrameType
 from typing import Any
 
 from .forms import MAPPING, NATIVE, OBJECT, OPAQUE, SEQUENCE, SET, UnsupportedState
@@ -299,6 +301,20 @@ def read_generator(generator: Any) -> Iterable[Any]:
     while parts[-1] is None:
         parts.pop()
     return frame.f_lasti, *loop_indices(generator), *parts
+
+
+def frame_variables(frame: FrameType) -> dict[str, Any]:
+    """Return the variables of a suspended frame, and leave no copy of them behind.
+
+    Before Python 3.13, the frame keeps the dict that `f_locals` returns. If the frame runs on, the
+    old values in that dict would delay their finalizers.
+    """
+    kept = frame.f_locals
+    variables = dict(kept)
+    # With more references than the frame's, `kept` and the argument, `locals()` has given it away.
+    if type(kept) is dict and sys.getrefcount(kept) <= 3:
+        kept.clear()
+    return variables
 
 
 def read_table_iterator(iterator: Any) -> Iterable[Any]:

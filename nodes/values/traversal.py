@@ -20,7 +20,7 @@ from typing import Any
 
 from roamcheck import native
 
-from .adapters import FRAMES
+from .adapters import FRAMES, frame_variables
 from .class_layout import ClassLayout
 from .forms import (
     ATOMS,
@@ -222,7 +222,8 @@ class Freezer:
             content = self.content(value, layout, parts)
             # The variables of an unfinished generator or coroutine serve as its attributes.
             if layout.base in FRAMES and content:
-                attributes = dict(sorted(getattr(value, FRAMES[layout.base]).f_locals.items()))
+                frame = getattr(value, FRAMES[layout.base])
+                attributes = dict(sorted(frame_variables(frame).items()))
         if not attributes:
             return adapter.style, name, content, (), ()
         names, is_complete = self.attribute_names(attributes)

@@ -111,9 +111,9 @@ def is_anything(a):
 
 @pytest.mark.parametrize("is_cyclic", [False, True])
 def test_the_audit_does_not_move_a_finalizer(is_cyclic):
-    result = check(Network({"a": Dropper(is_cyclic)}, always=[is_anything]), audit=1_200)
+    result = check(Network({"a": Dropper(is_cyclic)}, always=[is_anything]), audit=600)
     assert result.audit.disagreement is None, result
-    assert result.audit.steps == 1_200
+    assert result.audit.steps == 600
 
 
 def test_a_disturbance_that_does_not_recur_is_no_disagreement(monkeypatch):

@@ -132,7 +132,7 @@ class Views(ObjectLayer):
             return super().has_changed(before, after)
         old, new = before.variants[0], after.variants[0]
         if old.unreadable or new.unreadable:  # what is hidden may have changed
-            return before.digest != after.digest
+            return bool(before.digest != after.digest)
         if not before.is_merged or old.kind is not new.kind:
             return (old.kind, old.form) != (new.kind, new.form)
         if self.unordered_form(old) != self.unordered_form(new):

@@ -1,0 +1,85 @@
+"""The broker and its client as programs: the code that `roamcheck serve` runs, unmodified.
+
+One client subscribes and publishes. It must get each of its events once.
+"""
+
+import socket
+
+from roamcheck import Network, Program
+from roamcheck.server.broker import Client
+from roamcheck.server.broker.peers import Peers
+from roamcheck.server.broker.service import BrokerService
+
+PORT = 7000
+
+
+def peers(count):
+    names = [f"b{number + 1}" for number in range(count)]
+    return Peers({name: (name, PORT) for name in names}, dict.fromkeys(names[1:], "b1"))
+
+
+class Process(Program):
+    overlaps = 0
+    patient = True
+    horizon = 0.5  # excludes the heartbeats
+    stubs = {
+        "roamcheck.server.broker.link.monotonic": lambda node: 0,  # only measures a time slice
+        "roamcheck.server.broker.client.read_peers": lambda node, path: peers(node.brokers),
+        "roamcheck.server.broker.client.read_secret": lambda node, path: None,
+        "secrets.token_hex": lambda node, size: node.name,
+        "time.time_ns": lambda node: 1000,  # seeds the sequence numbers
+    }
+
+    def __init__(self, brokers):
+        self.brokers = brokers
+
+
+class Broker(Process):
+    async def main(self):
+        listener = socket.socket()
+        listener.bind(("", PORT))
+        service = BrokerService(self.name, peers(self.brokers), None, lambda text: None)
+        await service.serve(listener)
+
+
+class Application(Process):
+    def __init__(self, brokers, events, migrates):
+        super().__init__(brokers)
+        self.events = events
+        self.migrates = migrates
+        self.received = []
+
+    async def main(self):
+        client = Client("peers.toml", "b1", name=self.name, timeout=None)
+        await client.resume()
+        await client.subscribe({})
+        await client.wait_for_brokers()
+        for number in range(self.events):
+            await client.publish({"n": number})
+        if self.migrates:
+            await client.migrate("b2")
+        async for event in client:
+            self.received.append(event.attributes["n"])
+
+
+def at_most_once(app):
+    return len(app.received) == len(set(app.received))
+
+
+def complete(app):
+    return len(app.received) == app.events
+
+
+def checked(brokers=1, events=1, disconnects=0, restarts=0):
+    """With two brokers, the client migrates after publishing. `restarts` applies to b1."""
+    nodes = {name: Broker(brokers) for name in peers(brokers).addresses}
+    nodes["app"] = Application(brokers, events, migrates=brokers > 1)
+    return Network(
+        nodes,
+        transport="tcp",
+        disconnects=disconnects,
+        crashes={"b1": restarts},
+        early_timeouts=0,
+        always=[at_most_once],
+        eventually_always=[complete],
+    )

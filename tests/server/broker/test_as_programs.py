@@ -1,0 +1,15 @@
+"""The broker and its client deliver an event exactly once, in every order of their inputs."""
+
+from pathlib import Path
+
+import pytest
+
+from roamcheck import check, load
+
+MODEL = Path(__file__).parents[3] / "examples" / "brokers" / "checked.py"
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("params", [{"disconnects": 1}, {"restarts": 1}, {"brokers": 2}], ids=str)
+def test_an_event_arrives_exactly_once(params):
+    check(load(MODEL, params=params)).assert_holds("at_most_once").assert_holds("complete")

@@ -81,7 +81,7 @@ def totals(program: Any) -> Counter[Place]:
     """Return the sum of the numbers and lengths at each place."""
     sums: Counter[Place] = Counter()
     queue = [(TASKS, program)]  # the root's place gets nothing
-    seen = set()
+    seen: set[int] = set()
     for place, value in queue:  # the queue grows during the loop
         if type(value) in (int, float):
             sums[place] += abs(value)

@@ -368,7 +368,7 @@ class NetworkBuilder(ModelBuilder):
         # New tables are still filled from the search's frozen nodes and memoized handler calls.
         tables = MemoTables(model) if search is None else search
         memos = PredicateMemos(tables.values) if search is None else search.predicates
-        kind = NetworkLockstep
+        kind: Callable[..., Lockstep] = NetworkLockstep
         if self.system.network.has_programs():
             from roamcheck.checker.audit.program_lockstep import ProgramLockstep  # imports asyncio
 

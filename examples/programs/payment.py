@@ -6,6 +6,8 @@ from roamcheck import Network, Program
 
 
 class Server(Program):
+    overlaps = 0  # this bug needs none; see the guide
+
     def __init__(self):
         self.bank = Bank()
 
@@ -14,6 +16,8 @@ class Server(Program):
 
 
 class Client(Program):
+    overlaps = 0  # this bug needs none; see the guide
+
     async def main(self):
         self.reply = await pay("server", b"order 1\n")
 

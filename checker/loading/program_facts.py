@@ -28,6 +28,7 @@ class ProgramFacts:
             if isinstance(node, Blueprint) and node.kind._is_program
         ]
         self.is_timed = network.latency is not None
+        self.is_tcp = network.transport == "tcp"
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
             ClassNodes(network, merges_dicts=False).initial_states  # noqa: B018
@@ -52,6 +53,8 @@ class ProgramFacts:
             is_partial = any(each.tick for _, each in self.settings)
             where = f" in {', '.join(untimed)}" * is_partial
             yield f"no tick{where}: no time passes between timers"
+        if self.is_tcp:
+            yield "a handler of start_server may fail because its own client has hung up"
         for name, kind in self.by_history.items():
             yield (
                 f"{name} is compared by its history of inputs while it holds an unreadable {kind};"

@@ -113,7 +113,7 @@ class Observer:
         self.groups, self.general = self.plans[self.kinds]
         self.reads_only_nodes = not (self.general or self.seeks_cycles)
 
-    def plan(self, state: State) -> tuple[list[list[Group]], list[str]]:
+    def plan(self, state: Any) -> tuple[list[list[Group]], list[str]]:
         """Return the groups that read each node, and the properties without instances."""
         groups: dict[tuple[int, ...], Group] = {}
         general = []

@@ -195,7 +195,8 @@ def is_value(result: Any) -> bool:
         return all(map(is_value, result))
     if result is None or isinstance(result, type) or inspect.isroutine(result):
         return True
-    return type(result).__hash__ not in (None, object.__hash__)
+    hasher: object = type(result).__hash__
+    return hasher not in (None, object.__hash__)
 
 
 def external_uses(

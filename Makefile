@@ -110,7 +110,8 @@ check-all: lint types
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check --quiet
-	$(BIN)/cython-lint $(filter-out %.h,$(NATIVE_SOURCES))
+	@# cython-lint looks for pycodestyle on the PATH.
+	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/cython-lint $(filter-out %.h,$(NATIVE_SOURCES))
 
 types: $(VENV)/installed-for-work
 	$(BIN)/mypy -p roamcheck

@@ -108,9 +108,14 @@ def stop_external_call(frame: FrameType, event: str, function: Any) -> None:
 @contextmanager
 def unobserved() -> Iterator[None]:
     """Hide the running loop, the outside world and all output from finalizers."""
+    interrupts: list[BaseException] = []
+    is_watching = sys.getprofile() is None  # else a profiler has the better claim
 
-    def resume_watching(_: object) -> None:  # a profile hook that raises is removed
-        sys.setprofile(stop_external_call)
+    def on_unraisable(event: Any) -> None:
+        if isinstance(event.exc_value, KeyboardInterrupt):  # a finalizer cannot pass it on
+            interrupts.append(KeyboardInterrupt())
+        if is_watching:  # a profile hook that raises is removed
+            sys.setprofile(stop_external_call)
 
     with ExitStack() as undo:
         undo.enter_context(refusing(None))
@@ -121,19 +126,14 @@ def unobserved() -> Iterator[None]:
         logging.disable()
         undo.callback(asyncio._set_running_loop, asyncio._get_running_loop())
         asyncio._set_running_loop(None)
-        if sys.getprofile() is None:  # else a profiler has the better claim
+        if is_watching:
             undo.callback(sys.setprofile, None)
-            resume_watching(None)
-            hook = resume_watching
-        else:
-            hook = ignore
+            sys.setprofile(stop_external_call)
         undo.callback(setattr, sys, "unraisablehook", sys.unraisablehook)
-        sys.unraisablehook = hook
+        sys.unraisablehook = on_unraisable
         yield
-
-
-def ignore(_: object) -> None:
-    pass
+    if interrupts:
+        raise interrupts[0]
 
 
 COPIES = Copies()

@@ -1,8 +1,9 @@
 """The file format `roamcheck-network-trace`: a header line, then one line per step.
 
 The file names its network but holds no code, so replaying it needs the model. Version 2 adds what
-an earlier release would misread: the `lanes` of parallel connections, and for a widened model its
-horizon and the ticks that precede each step. Version 1 is still written for all other traces.
+an earlier release would misread: the `lanes` of parallel connections, the `clocks` of programs, and
+for a widened model its horizon and the ticks that precede each step. Version 1 is still written for
+all other traces.
 
 The exact digests of a state hold details of the interpreter. So a file also names the version of
 Python that wrote it, and has *portable* digests, which any other version compares instead.
@@ -40,7 +41,7 @@ from .trace import Trace, TraceStep
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
 MAX_TICKS = 1_000_000  # before one step; more than any search takes
-VERSION_2_KEYS = frozenset({"lanes", "horizon_ticks"})
+VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})
 TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
@@ -244,7 +245,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     if data.get("horizon_ticks") is not None:
         require("tick_microseconds", data.get("tick_microseconds") is not None)
     elif marker == NETWORK_TRACE:  # a widened trace that has lost its horizon
-        require("horizon_ticks", data.get("lanes") is not None)
+        require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     violation = Violation(conjunct, tuple(values.items()))

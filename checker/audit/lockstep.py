@@ -27,6 +27,9 @@ T = TypeVar("T")
 SEED = 0
 MAX_LENGTH = 200  # steps in one execution
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN)
+# The search evaluates these only in states that an execution can stay in or return to. Elsewhere
+# they may raise, for example on an attribute that is set later.
+LIMIT_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
 # What a flagged state means for a property, and what any other state means.
 WORDING = {
     PropertyKind.REACHABILITY: ("true", "false"),
@@ -294,8 +297,18 @@ class Lockstep:
             self.compare_property(prop, position)
 
     def compare_property(self, prop: Property, position: Position) -> None:
-        searched = self.searched(prop.name, lambda: self.is_flagged(prop, position.row))
-        live = self.executed(prop.name, lambda: self.executor.is_flagged(prop.name, position.state))
+        evaluate_live = partial(self.executor.is_flagged, prop.name, position.state)
+        try:
+            searched = self.searched(prop.name, partial(self.is_flagged, prop, position.row))
+        except Disagrees:
+            if prop.kind not in LIMIT_KINDS:
+                raise
+            try:
+                self.executed(prop.name, evaluate_live)
+            except Disagrees:
+                return  # both sides raise
+            raise
+        live = self.executed(prop.name, evaluate_live)
         flagged, other = WORDING.get(prop.kind, ("false", "true"))
         if live != searched:
             self.disagree(prop.name, *((flagged, other) if live else (other, flagged)))

@@ -52,3 +52,20 @@ def test_the_audit_agrees_on_a_random_network(kind, seed):
     audit = roamcheck.check(network, max_states=1_000, audit=100).audit
     assert audit.disagreement is None, "\n".join(audit.lines())
     assert audit.steps > 0
+
+
+class Late(roamcheck.Node):
+    def start(self):
+        self.set_timer("finish", 1)
+
+    def timeout(self, name):
+        self.done = True
+
+
+def test_eventually_always_may_raise_in_a_state_that_every_execution_leaves():
+    def finishes(a):
+        return a.done
+
+    result = roamcheck.check(roamcheck.Network({"a": Late()}, eventually_always=[finishes]))
+    assert not result.disagreements
+    assert result.exit_code == 0

@@ -54,7 +54,7 @@ class ProgramFacts:
             where = f" in {', '.join(untimed)}" * is_partial
             yield f"no tick{where}: no time passes between timers"
         if self.is_tcp:
-            yield "a handler of start_server may fail because its own client has hung up"
+            yield "no_exception ignores a start_server handler whose own client hangs up"
         for name, kind in self.by_history.items():
             yield (
                 f"{name} is compared by its history of inputs while it holds an unreadable {kind};"

@@ -97,7 +97,9 @@ class Workspace:
         """
         if name in self.bundle.packages:
             return PathFinder.find_spec(name, [self.path(self.bundle.packages[name])])
-        others = (finder for finder in sys.meta_path if not isinstance(finder, Workspace))
+        # The earlier finders have declined, or are waiting for this one's answer.
+        later = sys.meta_path[sys.meta_path.index(self) + 1 :]
+        others = (finder for finder in later if not isinstance(finder, Workspace))
         if name in self.bundle.libraries and not any(f.find_spec(name, path) for f in others):
             # Installing part of a shipped package would not help: the shipped package hides it.
             is_part = top_level(name) in self.bundle.packages

@@ -93,6 +93,7 @@ def execute(tmp_path, monkeypatch):
     driver.mkdir()
     for stale in ("tuning", "tuning0", "space/__init__", "proto/__init__", "proto/net"):
         write(executor / f"{stale}.py", "STEP = 1")
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # the loader then adds a finder
     monkeypatch.chdir(driver)
     monkeypatch.syspath_prepend(driver)
     monkeypatch.syspath_prepend(driver / "site-packages")

@@ -217,7 +217,8 @@ def test_warnings_of_a_passing_test_are_shown():
     Path("test_a.py").write_text('def test_a(roamcheck): roamcheck("peers-b", max_states=5).result')
     command = [sys.executable, "-m", "pytest", "-Werror", "--roamcheck-seed=0"]
     command += ["-Wdefault::roamcheck.RoamcheckWarning"]
-    done = subprocess.run(command, capture_output=True, text=True, check=True)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
     assert "--roamcheck-seed has no effect" in done.stdout
     assert "filter f7 is matched by none" in done.stdout
 

@@ -77,7 +77,7 @@ def test_the_api_refuses_too():
         "",
         "--engine reference",
         "--workers 2",
-        "--max-memory 1G",
+        "--max-memory 8G",  # the limit includes what earlier tests have left in this process
         "--debug",
         "--no-reduction --fingerprint-bits 128",
         "--first --open",

@@ -34,7 +34,7 @@ def outcome(process):
     ("model", "options", "notes"),
     [
         ("classes/two_phase_commit.py", (), 0),
-        ("two_phase_commit.py", ("--set=workers=6", "--no-reduction"), 1),
+        ("two_phase_commit.py", ("--set=workers=7", "--no-reduction"), 1),
     ],
     ids=["small", "large"],
 )

@@ -378,7 +378,7 @@ def test_what_is_not_modelled_is_refused(call, message):
     [
         ({"transport": "link"}, r'needs Network\(transport="tcp"\)'),
         ({"hosts": {"db": "sever"}}, "name one of client, server"),
-        ({"moves": [Inject("server", "hi")]}, "a program has only sockets"),
+        ({"moves": [Inject("server", "hi")]}, "a Program has only sockets"),
         ({"moves": [LinkDown("client", "server")]}, "use disconnects or Partition"),
     ],
 )

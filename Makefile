@@ -99,7 +99,7 @@ check-newest:
 	@mkdir -p $(VENV)
 	@if { bash .ci/install-python $(NEWEST_PYTHON) '$(NEWEST)' && \
 		CFLAGS=-O0 '$(NEWEST)/bin/python' -m pip --disable-pip-version-check --quiet install --config-settings editable_mode=strict --editable . \
-		$$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1; \
+		setuptools Cython $$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1; \
 	then '$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_TESTS); \
 	else echo "The tests on Python $(NEWEST_PYTHON) are skipped: $$(tail -n 1 '$(NEWEST).log'); see $(VENV)/python$(NEWEST_PYTHON).log"; fi
 

@@ -29,7 +29,7 @@ from types import (
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.values.class_layout import SUBSTITUTES
+from roamcheck.nodes.values.class_layout import SUBSTITUTES, TWIN_OF
 from roamcheck.nodes.values.traversal import CACHED_HASH
 
 ATOMS = frozenset({NoneType, bool, int, str, bytes})
@@ -157,6 +157,11 @@ def parts_of(value: Any, shape: Shape) -> dict[str, Any]:
     return parts
 
 
+def plain_type(kind: type) -> type:
+    """Return the class for which one of the checker's own subclasses stands, or else `kind`."""
+    return SUBSTITUTES.get(kind) or vars(kind).get(TWIN_OF, kind)
+
+
 class Comparison:
     """One walk over a live value and the search's copy of it.
 
@@ -189,8 +194,8 @@ class Comparison:
                 continue
             kind: Any = type(left)
             if kind is not type(right):
-                kind = SUBSTITUTES.get(kind, kind)
-                if kind is not SUBSTITUTES.get(type(right), type(right)):
+                kind = plain_type(kind)
+                if kind is not plain_type(type(right)):
                     return describe(pair)
             if kind in ATOMS:
                 if left != right:

@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
+from roamcheck.nodes.values.class_layout import TWIN_OF
 from roamcheck.nodes.values.forms import ATOMS
 from roamcheck.nodes.values.references import References
 
@@ -193,6 +194,7 @@ def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
 def twin_of(kind: Any) -> type:
     """Return a subclass with a constant hash, without running the class's own hooks."""
     namespace = {
+        TWIN_OF: kind,
         "__slots__": (),
         "__hash__": lambda _: 0,
         "__class__": property(lambda _: kind),

@@ -22,6 +22,7 @@ from .sets import PLAIN_SETS
 
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
 SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
+TWIN_OF = "_twin_of"  # the attribute in which a subclass that a check has made names its base
 # Instances of these are part of the program, except for closures and bound methods.
 PROGRAM_TYPES: tuple[Any, ...] = (
     *(type, Enum, Logger, TypeVar, NewType, _lru_cache_wrapper),

@@ -65,12 +65,14 @@ def reactions_by_two_histories(monkeypatch, network):
     """Yield what each state does on each input, if restored by its first history and by another."""
     others = {}
     inputs = {}
+    tables = []
     intern = LocalStateTable.intern
 
     def recording_intern(table, definition, node, timers, derivation, *rest):
         state = intern(table, definition, node, timers, derivation, *rest)
         if derivation != state.derivation and derivation.previous is not state:
             others.setdefault(state, (table, derivation))
+        tables.append(table)
         inputs.setdefault(derivation.previous, {})[call_key(derivation.call)] = derivation.call
         return state
 
@@ -78,6 +80,8 @@ def reactions_by_two_histories(monkeypatch, network):
         patch.setattr(LocalStateTable, "intern", recording_intern)
         check(network)
     for state, (table, derivation) in others.items():
+        if table is not tables[-1]:  # the search has started again with a finer clock
+            continue
         twin = copy(state)
         twin.derivation = derivation
         twin.reactions = {}

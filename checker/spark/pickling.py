@@ -32,7 +32,7 @@ from .bundle import DYNAMIC_IMPORT, NEVER_SHIPPED, Bundle, BundleBuilder
 from .failures import ShippingError
 from .workspace import ProjectLayout, ShippedProject, open_workspace
 
-NOT_COPIED = {"__builtins__", "__loader__", "__spec__", "__cached__"}
+NOT_COPIED = {"__builtins__", "__loader__", "__spec__", "__cached__", "__warningregistry__"}
 
 
 @dataclass(frozen=True, repr=False)
@@ -103,6 +103,10 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
 
     def reducer_override(self, obj: Any) -> Any:
         """Return the recipe to rebuild `obj`, and tell the builder what that depends on."""
+        if isinstance(obj, type | ModuleType) and self.is_own(obj):
+            # Python stores annotations on first use, and the digest must not depend on that use.
+            with suppress(Exception):  # since Python 3.14, this evaluates them
+                _ = obj.__annotations__
         if isinstance(obj, ModuleType):
             if obj.__name__ in self.by_value:  # unlike cloudpickle's reducer, this allows cycles
                 state = {key: item for key, item in vars(obj).items() if key not in NOT_COPIED}
@@ -119,11 +123,17 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         # CLASS_IDS is cloudpickle's table of the classes that it pickles by value.
         elif isinstance(obj, type) and obj in CLASS_IDS:
             self.class_names[obj] = obj.__qualname__
+            # Python adds this cache when an instance is first copied. It would change the digest.
+            attributes, _ = reduced[2]
+            attributes.pop("__slotnames__", None)
             if "__slots__" in vars(obj) and not issubclass(obj, Enum):
                 return with_slots(obj, reduced)
         elif isinstance(obj, FunctionType):
             self.scan_function(obj)
         return reduced
+
+    def is_own(self, obj: type | ModuleType) -> bool:
+        return (obj.__module__ if isinstance(obj, type) else obj.__name__) in self.by_value
 
     def scan_function(self, function: FunctionType) -> None:
         """Report the strings and imports of a user's function, including its nested code."""

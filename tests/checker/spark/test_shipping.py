@@ -218,6 +218,30 @@ def test_digest_covers_named_files_only():
     assert len({*digests, ship("proto/net.py").digest}) == 3
 
 
+@pytest.mark.parametrize(
+    "use",
+    [
+        "copy.copy(Counter())",
+        "copy.copy(Plain())",
+        "Counter.__annotations__, Plain.__annotations__, tuning.__annotations__",
+        "tuning.warn()",
+        "Mode.A | Mode.B, ~Mode.A",
+        "isinstance(1, Plain)",
+        "roamcheck.check(counter)",
+    ],
+)
+@pytest.mark.filterwarnings("ignore:old")
+def test_digest_ignores_what_python_caches_on_classes_and_modules(use):
+    top = "import abc, copy, enum, roamcheck, tuning\nSTEP = 7\nclass Plain(abc.ABC): pass\n"
+    write_model(top + "class Mode(enum.Flag): A = 1; B = 2", "Plain, Mode, tuning")
+    write("tuning.py", "import warnings\ndef warn(): warnings.warn('old')")
+    function = imported_function()
+    before = ship(function)
+    assert before.pickled is not None
+    exec(use, function.__globals__)
+    assert ship(function).digest == before.digest
+
+
 @pytest.mark.slow
 def test_digest_of_a_function_is_the_same_in_every_process():
     script = MODEL.format(top="STEP = 7", handler="") + (

@@ -16,6 +16,7 @@ from roamcheck.checker.sweeps import spark_runner
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.sharing import FolderMark
 from roamcheck.checker.sweeps.storage import LocalStore
+from support import programs
 from support.commands import roamcheck
 from support.sweeps import (
     DEADLY,
@@ -95,6 +96,14 @@ def test_each_deadly_job_becomes_one_row_also_after_resuming(session, tmp_path) 
     for resume in (False, True):
         frame = sweep(tmp_path / "deadly.py", resume=resume, **options)
         assert outcomes(frame.collect()) == DEADLY_OUTCOMES
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("model", [programs.__file__, programs.echo], ids=["file", "function"])
+def test_sweep_of_programs(session, model, tmp_path) -> None:
+    frame = sweep(model, params={"gives_up": [True, False]}, out=tmp_path / "out", spark=session)
+    rows = [row for row in frame.collect() if row["property"] == "is_answered"]
+    assert outcomes(rows) == ["violated", "holds"]
 
 
 @pytest.mark.integration

@@ -102,8 +102,7 @@ def test_each_deadly_job_becomes_one_row_also_after_resuming(session, tmp_path) 
 @pytest.mark.parametrize("model", [programs.__file__, programs.echo], ids=["file", "function"])
 def test_sweep_of_programs(session, model, tmp_path) -> None:
     frame = sweep(model, params={"gives_up": [True, False]}, out=tmp_path / "out", spark=session)
-    rows = [row for row in frame.collect() if row["property"] == "is_answered"]
-    assert outcomes(rows) == ["violated", "holds"]
+    assert outcomes(frame.collect()) == ["violated", "holds"]
 
 
 @pytest.mark.integration

@@ -297,6 +297,10 @@ def load_recording(
     # The flag RELINKS builds the model for nodes that open or close links.
     variants += [variant.with_branch_limits({RELINKS: 1}) for variant in variants]
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
+    # Programs hold objects from their libraries' caches, such as a parsed URL. Those fill in lazy
+    # attributes during a search, so exact digests depend on what the process has run before.
+    if system.network.has_programs() and not is_edited(variants[0], recording):
+        recording = replace(recording, accepts_portable=True)
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
     system = next(matching, variants[0])
     if places := recording.inputs.get("excluded_failures"):
@@ -427,15 +431,22 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     trace = replay_recording(system, recording)
     if isinstance(recording, network_format.NetworkRecording):
-        recorded = recording.inputs.get("model_digest")
-        current = system.digest()
-        # Commands that follow single executions record their traces with unbounded queues.
-        if recorded and current and recorded not in (current, system.without_capacity().digest()):
+        if is_edited(system, recording):
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
     elif change := protocol_change(system, recording):
         return replace(trace, warnings=(*trace.warnings, f"{change}, but it still replays"))
     return trace
+
+
+def is_edited(system: System, recording: network_format.NetworkRecording) -> bool:
+    """Return whether the model is known to have changed since the trace was recorded."""
+    recorded = recording.inputs.get("model_digest")
+    current = system.digest()
+    if not recorded or not current:
+        return False
+    # Commands that follow single executions record their traces with unbounded queues.
+    return recorded not in (current, system.without_capacity().digest())
 
 
 def protocol_change(system: System, recording: Recording) -> str | None:

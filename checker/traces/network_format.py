@@ -61,11 +61,13 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
 class NetworkRecording(Recording):
     inputs: Mapping[str, Any]  # the whole header, which says how to load the network
     omitted: frozenset[int] = frozenset()  # the model's slots that the recorded states lack
+    accepts_portable: bool = False  # whether to compare portable digests even on the same Python
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
 
     @property
-    def is_from_other_python(self) -> bool:
-        return bool(self.inputs.get("portable_digests")) and self.inputs.get("python") != PYTHON
+    def is_followed_portably(self) -> bool:
+        may_differ = self.accepts_portable or self.inputs.get("python") != PYTHON
+        return may_differ and bool(self.inputs.get("portable_digests"))
 
     def for_model(self, model: Model) -> NetworkRecording:
         # A replay can need room for more tcp connections than the search that wrote the file.
@@ -81,7 +83,7 @@ class NetworkRecording(Recording):
         match. An older file may have hashed a text that was cached by equality.
         """
         state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
-        if self.is_from_other_python:
+        if self.is_followed_portably:
             portable = self.inputs["portable_digests"]
             return number < len(portable) and portable[number] == portable_digest(state)
         exact = self.inputs.get("exact_digests") or ()

@@ -54,8 +54,8 @@ class Recording(ABC):
     steps: tuple[RecordedStep, ...]
 
     @property
-    def is_from_other_python(self) -> bool:
-        """Whether another version of Python wrote the file, so that its labels may differ."""
+    def is_followed_portably(self) -> bool:
+        """Whether the writer's exact digests and labels may differ, as on another Python."""
         return False
 
     @abstractmethod

@@ -167,7 +167,7 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     try:
         return replay_as_labelled(system, recording, model)
     except ReplayMismatch:
-        if recording.is_from_other_python and starts_in(recording, model):
+        if recording.is_followed_portably and starts_in(recording, model):
             for relabelled in relabellings(system.presenter, model, recording):
                 with suppress(ReplayMismatch):
                     return replay_as_labelled(system, relabelled, model)

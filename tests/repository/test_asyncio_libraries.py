@@ -32,6 +32,38 @@ def test_the_streams_example_charges_twice_with_a_replayable_trace(tmp_path):
     assert replay(tmp_path / "trace.jsonl", model).length == trace.length
 
 
+CACHED_URL = """
+import asyncio
+from yarl import URL
+from roamcheck import Network, Program
+
+class Client(Program):
+    path = None
+
+    async def main(self):
+        url = URL("http://server/cached")
+        await asyncio.sleep(1)
+        self.path = url.raw_path_qs
+
+def has_no_path(client):
+    return client.path is None
+
+def model():
+    return Network({"client": Client()}, always=[has_no_path])
+"""
+
+
+def test_a_trace_replays_in_a_process_whose_library_caches_differ(tmp_path):
+    yarl = pytest.importorskip("yarl")
+    assert yarl.URL("http://server/cached").raw_path_qs  # the shared URL now stores this
+    model, path = tmp_path / "cached_url.py", tmp_path / "trace.jsonl"
+    model.write_text(CACHED_URL)
+    check(model, first=True)["has_no_path"].trace.save(path)
+    command = [sys.executable, "-m", "roamcheck", "replay", path, "--model", model]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
 def test_the_redis_example_gets_the_wrong_reply():
     require("redis==4.5.3")
     check(EXAMPLES / "redis_reply.py", first=True).assert_violated("own_reply")

@@ -7,6 +7,8 @@ import os
 import re
 import sys
 import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager
 from importlib import import_module
 from itertools import pairwise
 from typing import NoReturn, TextIO, cast
@@ -76,6 +78,27 @@ class StderrHandler(logging.Handler):
         print_message(record.getMessage())
 
 
+@contextmanager
+def own_logging() -> Iterator[None]:
+    """Show roamcheck's log, and hide those of the libraries that it uses.
+
+    The root logger gets no handler. That would disable a model's `basicConfig`, and also the
+    handler of last resort.
+    """
+    for name in ("asyncio", "py4j"):
+        logging.getLogger(name).addHandler(logging.NullHandler())
+    logging.getLogger("py4j").propagate = False
+    # Py4J also logs to the root logger itself.
+    logging.root.addFilter(lambda record: f"{os.sep}py4j{os.sep}" not in record.pathname)
+    log = logging.getLogger("roamcheck")
+    log.addHandler(StderrHandler())
+    log.propagate = False  # a handler that the model adds would repeat each note
+    try:
+        yield
+    finally:
+        log.propagate = True
+
+
 def main() -> None:
     """Run the command line. Any error becomes one line on standard error and an exit code."""
     install_signal_handlers()
@@ -87,12 +110,10 @@ def main() -> None:
     stdout = GuardedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
     sys.stderr = cast(TextIO, GuardedStream(sys.stderr, is_optional=True))
-    logging.getLogger("roamcheck").addHandler(StderrHandler())
-    logging.getLogger().addHandler(logging.NullHandler())  # keeps Py4J's log off standard error
     try:
         try:
             # Calling commands() would turn a closed pipe into exit code 1, which means "violated".
-            with commands.make_context("roamcheck", sys.argv[1:]) as context:
+            with own_logging(), commands.make_context("roamcheck", sys.argv[1:]) as context:
                 commands.invoke(context)
         finally:
             stdout.finish()  # raises OutputError if output was lost

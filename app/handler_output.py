@@ -1,30 +1,37 @@
-"""Hide what handlers print and log during a search, and show it for a counterexample."""
+"""Hide what handlers print, log and warn during a search, and show it for a counterexample."""
 
 from __future__ import annotations
 
 import logging
 import sys
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
+from functools import partial
 from itertools import accumulate
+from os.path import basename
 from types import FrameType
 from typing import Any, TextIO, cast
 
 from roamcheck.checker.text import escape_controls
 from roamcheck.checker.traces.trace import Trace
-from roamcheck.nodes.analysis.origins import Origin, origin_of
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
+from roamcheck.nodes.class_node import CURRENT
 
 MAX_LINES = 40  # shown for one trace
+# During a step, these modules act for a program. Its loop calls asyncio, which logs too.
+IN_PROGRAMS = (OWN_PROGRAMS, "roamcheck.nodes.programs.loop")
 LOG_FORMAT = logging.Formatter("%(levelname)s %(name)s: %(message)s")
 
 
 def is_called_by_model(frame: FrameType | None) -> bool:
     """Return whether the model's code is the nearest caller, apart from the standard library."""
     while frame is not None:
-        if frame.f_globals.get("__name__") in ("bdb", "pdb"):  # a breakpoint needs its prompt
+        module = str(frame.f_globals.get("__name__"))
+        if module in ("bdb", "pdb"):  # a breakpoint needs its prompt
             return False
         origin = origin_of(frame.f_globals)
-        if origin.is_checked:
+        if origin.is_checked or (module.startswith(IN_PROGRAMS) and CURRENT.get() is not None):
             return True
         # One of these streams may be wrapped in another.
         if origin is Origin.CHECKER and frame.f_globals is not globals():
@@ -51,7 +58,7 @@ class DivertedStream:
 
 
 class HandlerOutput:
-    """Takes the model's prints and log records while `diverted` is active."""
+    """Takes the model's prints, log records and warnings while `diverted` is active."""
 
     def __init__(self, keeps_text: bool = False) -> None:
         self.keeps_text = keeps_text
@@ -68,6 +75,8 @@ class HandlerOutput:
             for handler in logging_handlers():
                 handler.addFilter(self.filter)
                 stack.callback(handler.removeFilter, self.filter)
+            stack.callback(setattr, warnings, "showwarning", warnings.showwarning)
+            warnings.showwarning = partial(self.show_warning, warnings.showwarning)
             yield
 
     def wrap(self, stream: TextIO) -> TextIO:
@@ -91,6 +100,21 @@ class HandlerOutput:
                 self.receive(f"{record.levelname} {record.name}: {record.msg}\n")
         return False
 
+    def show_warning(
+        self,
+        show: Callable[..., None],
+        message: Warning | str,
+        category: type[Warning],
+        filename: str,
+        lineno: int,
+        *rest: Any,
+    ) -> None:
+        """Take a warning of the model, and pass any other to `show`."""
+        if is_called_by_model(sys._getframe(1)):
+            self.receive(f"{basename(filename)}:{lineno}: {category.__name__}: {message}\n")
+        else:
+            show(message, category, filename, lineno, *rest)
+
     def take(self) -> str:
         """Return the text since the last call."""
         text = "".join(self.texts)
@@ -104,12 +128,24 @@ def logging_handlers() -> set[logging.Handler]:
     return handlers if logging.lastResort is None else {*handlers, logging.lastResort}
 
 
+@contextmanager
+def repeated_warnings() -> Iterator[None]:
+    """Show a warning each time, not only the first: a step is tried until its outcome fits."""
+    with warnings.catch_warnings():
+        filters = cast(list[tuple[Any, ...]], warnings.filters)
+        for index, (action, *conditions) in enumerate(filters):
+            if action in ("default", "module", "once"):
+                filters[index] = ("always", *conditions)
+        warnings.simplefilter("always", append=True)
+        yield
+
+
 def output_of(trace: Trace) -> str:
     """Return what the handlers print and log in this execution, by step; "" if nothing."""
     from roamcheck.checker.audit.rerun import output_by_step
 
     output = HandlerOutput(keeps_text=True)
-    with output.diverted():
+    with repeated_warnings(), output.diverted():
         texts = output_by_step(trace, output.take)
     # Ticks print nothing, and those that are folded into a step have no number.
     ends = accumulate((len(step.ticks) + 1 for step in trace.steps), initial=0)

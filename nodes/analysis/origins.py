@@ -19,6 +19,7 @@ OWN_PACKAGES = tuple(
     f"roamcheck.{name}."
     for name in ("app", "checker", "model", "native", "nodes", "server", "simulator", "spec")
 )
+OWN_PROGRAMS = "roamcheck.server."  # inside a `Program`, the broker is code like any other
 # These read clocks and files and keep caches, but return nothing that a protocol acts on.
 DIAGNOSTIC_PACKAGES = frozenset(
     {"logging", "warnings", "_py_warnings", "traceback", "linecache", "pdb", "bdb"}

@@ -8,9 +8,14 @@ from os.path import basename
 from types import FrameType
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
+from roamcheck.nodes.analysis.origins import (
+    OWN_PROGRAMS,
+    Origin,
+    module_origin,
+    origin_of,
+    top_level,
+)
 
-OWN_PROGRAMS = "roamcheck.server."  # the broker and its client are programs like any other
 # The prefixes of the attributes of coroutines, asynchronous generators and generators.
 SUSPENDED = {"cr": "await", "ag": "await", "gi": "yieldfrom"}
 # What `await` wraps around those. These have no attributes.

@@ -97,6 +97,25 @@ def test_logs_are_shown_once_and_a_trace_with_a_process_id_replays(tmp_path):
     assert "error" not in replayed.stderr
 
 
+@pytest.mark.integration
+@pytest.mark.parametrize("setup", ["", "logging.basicConfig(level=logging.INFO)"])
+def test_logs_and_warnings_are_shown_as_the_program_has_configured(setup, tmp_path):
+    body = """
+        logging.getLogger("app").info("detail")
+        logging.getLogger("app").warning("first")
+        await asyncio.sleep(1)
+        warnings.warn("second")
+        warnings.warn("filtered", ResourceWarning)
+    """
+    program = OneProgram(body, "False", setup)
+    done = roamcheck("check", program.write(tmp_path), cwd=tmp_path)
+    assert done.stderr.partition("by step:\n")[2].splitlines() == [
+        *["   0  INFO app: detail"] * bool(setup),
+        "   0  WARNING app: first",
+        f"   1  {program.location('second')}: UserWarning: second",
+    ]
+
+
 def test_logging_does_not_keep_a_periodic_program_from_converging(tmp_path):
     body = "while True:\n    logging.getLogger('app').warning('tick')\n    await asyncio.sleep(1)"
     result = OneProgram(body).check(tmp_path)

@@ -195,10 +195,6 @@ def validate_keywords(net: Network) -> None:
     names = [*map(str, next(iter(initial_nodes), ()))]
     raise_first(fault_option_errors(net, names))
     validate_groups(net.symmetric, names)
-    programs = net.program_names()
-    for move in net.all_moves() if programs else ():
-        if isinstance(move, Inject) and move.to in programs:
-            raise ModelError(f"{move}: a Program has only sockets; send from another Program")
 
 
 def validate_groups(groups: Any, nodes: Collection[str]) -> None:

@@ -207,7 +207,10 @@ def with_note(
             if not next_attempt:
                 LOG.warning("note: still searching: %s", outlook)
             return RETRY_GROWTH * (process_time() - began)
-        LOG.warning("note: still searching: %s", note)
+        if not next_attempt:
+            LOG.warning("note: still searching: %s", note)
+        elif news := note.removeprefix(outlook):  # the outlook has been logged
+            LOG.warning("note: why the search takes long:%s%s", " " * (news == note), news)
         return inf
 
     def callback(progress: Progress) -> None:

@@ -345,7 +345,7 @@ def test_a_note_that_runs_out_of_time_is_repeated_with_more(monkeypatch, caplog)
         allowances.append(seconds)
         if seconds < 2:
             raise run.OutOfTime
-        return "diagnosis"
+        return "outlook\n  diagnosis"
 
     monkeypatch.setattr(run, "SECONDS_BEFORE_NOTE", -1)
     monkeypatch.setattr(run, "process_time", lambda: clock.seconds)
@@ -355,7 +355,10 @@ def test_a_note_that_runs_out_of_time_is_repeated_with_more(monkeypatch, caplog)
             clock.seconds = seconds
             callback(SimpleNamespace(expected=None))
     assert allowances == pytest.approx([0.8, 2.4])
-    assert [text.split()[-1] for text in caplog.messages] == ["outlook", "diagnosis"]
+    assert caplog.messages == [
+        "note: still searching: outlook",
+        "note: why the search takes long:\n  diagnosis",
+    ]
 
 
 def test_the_search_for_a_cycle_gives_up_when_its_time_is_spent(monkeypatch):

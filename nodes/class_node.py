@@ -91,6 +91,10 @@ class Node:
         """Return whether the last call has changed nothing that the node's form does not show."""
         return False
 
+    def _has_run_handler(self) -> bool:
+        """Return whether this is a program in which `start_server` has served a client."""
+        return False
+
     def _unretrieved_error(self) -> BaseException | None:
         """Return an exception that violates `no_exception` if the network is now quiescent."""
         return None

@@ -16,7 +16,7 @@ from roamcheck.checker.traces.connection_names import (
 from roamcheck.checker.traces.elapsed import format_seconds, is_tick
 from roamcheck.checker.traces.links import LinkSlots
 from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.checker.traces.wording.changes import PAUSE, SlotChange, diff_values
+from roamcheck.checker.traces.wording.changes import OVERLAP, PAUSE, SlotChange, diff_values
 from roamcheck.checker.traces.wording.display import display_violation
 from roamcheck.checker.traces.wording.fault_text import (
     connection_changes,
@@ -83,7 +83,7 @@ class NetworkPagePresenter(PagePresenter):
             brief = headline.replace(f" from {source} to {target}", "")
             brief = brief.replace(f" from {source}", "")
         changes = change_lines(step)
-        if any(line.endswith(PAUSE) for line in changes):
+        if any(line.endswith((PAUSE, OVERLAP)) for line in changes):
             brief += ", and pauses"
         actor = arguments.get("who") or arguments.get("node") or target
         # No node acts when a message is lost, or is dropped by a partition.

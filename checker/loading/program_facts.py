@@ -28,7 +28,6 @@ class ProgramFacts:
             if isinstance(node, Blueprint) and node.kind._is_program
         ]
         self.is_timed = network.latency is not None
-        self.is_tcp = network.transport == "tcp"
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
             ClassNodes(network, merges_dicts=False).initial_states  # noqa: B018
@@ -39,6 +38,7 @@ class ProgramFacts:
             for name, each in built
             if name in each.by_history
         }
+        self.has_stream_server = any(name in each.stream_servers for name, each in built)
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def lines(self) -> Iterator[str]:
@@ -53,7 +53,7 @@ class ProgramFacts:
             is_partial = any(each.tick for _, each in self.settings)
             where = f" in {', '.join(untimed)}" * is_partial
             yield f"no tick{where}: no time passes between timers"
-        if self.is_tcp:
+        if self.has_stream_server:
             yield "no_exception ignores a start_server handler whose own client hangs up"
         for name, kind in self.by_history.items():
             yield (

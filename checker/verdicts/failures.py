@@ -11,6 +11,8 @@ from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 
 PACKAGE_FOLDER = Path(roamcheck.__file__).parent
+PROGRAMS_FOLDER = PACKAGE_FOLDER / "nodes" / "programs"
+SERVER_FOLDER = PACKAGE_FOLDER / "server"
 ASYNCIO_FOLDER = Path(traceback.__file__).with_name("asyncio")  # without importing it
 INDENT = " " * 8
 
@@ -40,12 +42,15 @@ def summarize(error: BaseException) -> str:
 
 
 def user_frames(error: BaseException) -> list[str]:
-    """Return an indented line for each distinct traceback frame outside roamcheck and asyncio."""
-    lines = (
-        f"{INDENT}{frame.filename}:{frame.lineno} in {frame.name}: {frame.line}"
-        for frame in traceback.extract_tb(original(error).__traceback__)
-        if is_shown(Path(frame.filename))
-    )
+    """Return an indented line for each distinct traceback frame of the code under test."""
+    lines = []
+    is_in_program = False
+    for frame in traceback.extract_tb(original(error).__traceback__):
+        path = Path(frame.filename)
+        is_in_program |= path.parent == PROGRAMS_FOLDER
+        # The server's code is under test if a program calls it. Otherwise it is what runs a node.
+        if is_shown(path) or (is_in_program and SERVER_FOLDER in path.parents):
+            lines.append(f"{INDENT}{frame.filename}:{frame.lineno} in {frame.name}: {frame.line}")
     return list(dict.fromkeys(lines))
 
 

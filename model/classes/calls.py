@@ -9,12 +9,14 @@ choice too.
 from __future__ import annotations
 
 import sys
+import warnings
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cached_property, partial
 from os.path import basename
 from traceback import clear_frames, walk_tb
 from typing import Any, NamedTuple, TypeVar
 
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS
 from roamcheck.nodes.analysis.set_usage import Usage
 from roamcheck.nodes.class_node import (
     CONSTRUCTION,
@@ -89,7 +91,8 @@ def place_of(error: BaseException) -> str:
     for frame, line in walk_tb(error.__traceback__):
         module = str(frame.f_globals.get("__name__"))
         package = module.partition(".")[0]
-        if package != "roamcheck" and package not in sys.stdlib_module_names:
+        is_checker = package == "roamcheck" and not module.startswith(OWN_PROGRAMS)
+        if not is_checker and package not in sys.stdlib_module_names:
             locations.append(f"{basename(frame.f_code.co_filename)}:{line}")
     location = locations[-1] if locations else "?"
     if isinstance(error, RecursionError):
@@ -208,7 +211,9 @@ class ScriptedCall(Effects):
             raise ModelError(f"{call}: {error}") from None
         except BaseException as error:
             pass_interruption(error)
-            clear_frames(error.__traceback__)  # they would keep the live node alive
+            # A variable may be a coroutine that the exception kept from being awaited.
+            with warnings.catch_warnings(action="ignore"):
+                clear_frames(error.__traceback__)  # they would keep the live node alive
             raise NodeFailure(call, error) from error
         finally:
             if orders.loops:

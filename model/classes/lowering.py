@@ -52,6 +52,7 @@ class BuiltProgram(NamedTuple):
     settings: Any
     packages: set[str]
     by_history: Mapping[str, str]  # its table's, which the search goes on to fill
+    stream_servers: set[str]  # likewise
 
 
 # By the node's name. A heading needs them, and has only the network.
@@ -171,10 +172,13 @@ class ClassNodes:
         if blueprint.kind._is_program:
             program: Any = state.restore()
             known = BUILT_PROGRAMS.setdefault(blueprint, {})
-            by_history = self.table.by_history
+            table = self.table
             if name in known:  # a replay builds it again, and meets fewer states than the search
-                by_history.update(known[name].by_history)
-            known[name] = BuiltProgram(program._settings, self.findings.packages, by_history)
+                table.by_history.update(known[name].by_history)
+                table.stream_servers.update(known[name].stream_servers)
+            known[name] = BuiltProgram(
+                program._settings, self.findings.packages, table.by_history, table.stream_servers
+            )
         return state
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:

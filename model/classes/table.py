@@ -206,6 +206,7 @@ class LocalStateTable:
         self.sampled: set[str] = set()  # the places at which set orders were left out
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
         self.by_history: dict[str, str] = {}  # by node, the first unreadable class that it held
+        self.stream_servers: set[str] = set()  # the nodes that have run a `start_server` handler
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
@@ -384,6 +385,8 @@ class LocalStateTable:
                 history = derivation.previous.history
             context += history[0]
             unordered_context += history[1]
+        if node._has_run_handler():
+            self.stream_servers.add(definition.name)
         key = frozen.form, context
         state = self.states.get(key)
         if state is None:

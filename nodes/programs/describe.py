@@ -34,6 +34,7 @@ SEGMENT_TEXTS = {
 class Timer(NamedTuple):
     seconds: float
     place: Place | None  # that set it; None if only asyncio's code was running
+    wakes: str | None = None  # the task that was waiting for it when it fired
 
 
 class Scene(NamedTuple):
@@ -84,7 +85,11 @@ class Witness:
             self.timers.clear()
             self.namesakes.clear()
         began = None if is_new else self.now()
-        pending = [pair for pair in self.timers if not pair[0].handle.cancelled()]
+        pending = [
+            (timer, text._replace(wakes=self.task_woken_by(timer.handle)))
+            for timer, text in self.timers
+            if not timer.handle.cancelled()
+        ]
         outer, CURRENT.witness = CURRENT.witness, self
         try:
             yield
@@ -101,6 +106,23 @@ class Witness:
 
     def unfinished_tasks(self) -> list[asyncio.Task[Any]]:
         return [task for task in COPIES.hold(self.program).tasks.values() if not task.done()]
+
+    def task_woken_by(self, handle: Any) -> str | None:
+        """Name the task that a timer's callback is about: by its future, or by itself."""
+        owner = getattr(handle._callback, "__self__", None)
+        subjects = [vars(owner)["_task"] if isinstance(owner, asyncio.Timeout) else owner]
+        # What the program's own callback does with its arguments is unknown.
+        if getattr(handle._callback, "__module__", None) in ("asyncio.futures", "asyncio.tasks"):
+            subjects += handle._args
+        tasks: list[Any] = self.unfinished_tasks()
+        for task in tasks:
+            future = task._fut_waiter
+            if future is None or future.done():
+                continue
+            is_subject = any(each is task or each is future for each in subjects)
+            if is_subject and place_in(suspended_frames(task.get_coro())):
+                return self.names[id(task)]
+        return None
 
     def name_tasks(self) -> None:
         """Name each new task after its function, with a number from the second on."""

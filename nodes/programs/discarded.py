@@ -32,6 +32,7 @@ from .refusals import refusing
 
 COPIES_PER_COLLECTION = 64
 REMAINS = "_remains_of_program"  # an attribute that a copy has only during a collection
+AWAITABLE_TYPES = ("coroutine", "async_generator_asend", "async_generator_athrow")
 
 
 class Remains:
@@ -42,6 +43,7 @@ class Remains:
         self.earlier_lives: list[object] = []
         # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
         self.tasks: dict[int, asyncio.Task[Any]] = {}  # by address
+        self.has_run_handler = False  # of `start_server`; see `hang_ups.py`
 
 
 class Copies:
@@ -51,6 +53,8 @@ class Copies:
         self.held: dict[int, tuple[object, Remains]] = {}  # by the copy's address
         self.survivors = 0  # of the last collection
         self.old_survivors = 0  # of the last full one
+        # The coroutines that finalizers have created. Each warns when it is freed unawaited.
+        self.unawaited: list[object] = []
         self.is_paused = False
 
     def hold(self, program: object) -> Remains:
@@ -71,14 +75,18 @@ class Copies:
     def collect_if_due(self) -> None:
         if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
             # A survivor joins the oldest generation, whose collection visits the whole heap.
-            self.collect(is_full=self.survivors > 2 * (self.old_survivors + COPIES_PER_COLLECTION))
+            old = self.survivors + len(self.unawaited)
+            self.collect(is_full=old > 2 * (self.old_survivors + COPIES_PER_COLLECTION))
 
     def collect(self, is_full: bool = True) -> None:
-        if not self.held:
+        if not self.held and not self.unawaited:
             return
         with unobserved():
             references = [self.let_go(address) for address in [*self.held]]
-            Context().run(gc.collect, 2 if is_full else 1)
+            self.unawaited += collect_garbage(2 if is_full else 1)
+            if is_full and self.unawaited:
+                self.unawaited.clear()
+                self.unawaited += collect_garbage(2)
             for reference in references:
                 if (program := reference()) is not None:
                     self.held[id(program)] = program, vars(program).pop(REMAINS)
@@ -89,6 +97,18 @@ class Copies:
     def let_go(self, address: int) -> weakref.ref[object]:
         program, vars(program)[REMAINS] = self.held.pop(address)
         return weakref.ref(program)
+
+
+def collect_garbage(generation: int) -> list[object]:
+    """Return the coroutines that finalizers have created meanwhile, which outlive a collection."""
+    was_enabled = gc.isenabled()
+    gc.disable()  # so that they are still in the youngest generation
+    try:
+        Context().run(gc.collect, generation)
+        return [each for each in gc.get_objects(0) if type(each).__name__ in AWAITABLE_TYPES]
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 class Abandoned(BaseException):

@@ -11,6 +11,10 @@ import asyncio
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes.class_node import CURRENT
+
+from .discarded import COPIES
+
 STARTS_HANDLER = asyncio.StreamReaderProtocol.connection_made.__code__
 
 
@@ -18,6 +22,9 @@ def note_handler(task: Any, creator: FrameType) -> None:
     """If a task is the handler of a connection, let it remember which."""
     if creator.f_code is STARTS_HANDLER:
         task.own_reader = creator.f_locals["self"]._stream_reader
+        effects: Any = CURRENT.get()
+        if effects is not None:  # the verdict then states the assumption
+            COPIES.hold(effects.node).has_run_handler = True
 
 
 def is_hang_up(task: Any) -> bool:

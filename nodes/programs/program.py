@@ -119,6 +119,9 @@ class Program(Node):
     def _has_only_waited(self) -> bool:
         return self._loop.clock.is_still
 
+    def _has_run_handler(self) -> bool:
+        return COPIES.hold(self).has_run_handler
+
     def _unretrieved_error(self) -> BaseException | None:
         return next((task._exception for task in self._loop.failed), None)
 

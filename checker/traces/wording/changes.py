@@ -20,6 +20,7 @@ from .paths import diff_paths
 from .readable import readable
 
 PAUSE = "pauses while its loop is still busy"  # said of a program
+OVERLAP = f"{PAUSE} (an overlap)"  # unlike the pause of a loop that never becomes idle
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,9 +12,9 @@ from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.programs.describe import Scene, Timer
-from roamcheck.nodes.timing import RESUMING
+from roamcheck.nodes.timing import PAUSED, RESUMING
 
-from .changes import PAUSE, SlotChange
+from .changes import OVERLAP, PAUSE, SlotChange
 from .choices import handler_calls, sent_by
 
 Lives = Mapping[str, Life]
@@ -64,9 +64,10 @@ def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
     return scenes(lives, trace.model, state)
 
 
-def timer_text(timer: Timer) -> str:
+def firing_text(timer: Timer, early: str = "") -> str:
     place = f" from {timer.place.line}" if timer.place else ""
-    return f"the {timer.seconds:g} s timer{place}"
+    wakes = f"{',' * bool(early)} and wakes {timer.wakes}" if timer.wakes else ""
+    return f"the {timer.seconds:g} s timer{place} fires{early}{wakes}"
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:
@@ -90,7 +91,9 @@ def timeout_headline(step: TraceStep) -> str:
     first, *others = scene.fired
     if others:
         return f"{name}: {len(scene.fired)} timers fire{early}"
-    return f"{name}: {timer_text(first)} fires{early}"
+    if step.error is not None:  # the headline goes on with "and raises"
+        first = first._replace(wakes=None)
+    return f"{name}: {firing_text(first, early)}"
 
 
 def timeout_badge(step: TraceStep) -> str:
@@ -112,10 +115,11 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
         old = {w.task: str(w) for w in before[name].scene.waits} if name in were_up else {}
         new = {wait.task: str(wait) for wait in scene.waits}
         is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
-        texts = [] if is_in_headline else [f"{timer_text(timer)} fires" for timer in scene.fired]
+        texts = [] if is_in_headline else [*map(firing_text, scene.fired)]
         texts += [f"{task} ends" for task in old if task not in new]
         texts += [f"{task} {text}" for task, text in new.items() if old.get(task) != text]
-        texts += [PAUSE] * scene.is_paused
+        if scene.is_paused:
+            texts.append(OVERLAP if PAUSED in dict(after[name].state.timers) else PAUSE)
         yield from (SlotChange(name, text) for text in texts)
 
 

@@ -21,7 +21,10 @@ from roamcheck.checker.traces import export
 from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.programs.describe import bytes_text
+from roamcheck.server.broker import Client
+from roamcheck.server.broker.service import BrokerService
 from support.fault_traces import walk
+from support.programs import echo
 
 MODELS = Path(__file__).with_name("models")
 
@@ -106,7 +109,8 @@ def test_a_hang_says_who_waits_for_what(stuck):
 def test_a_step_names_its_timers_and_the_public_attributes(stuck):
     lines = with_source(str(stuck.traces["finishes"]))
     assert "a: transfer waits for 2 s at `await asyncio.sleep(2)`" in lines
-    assert lines.count("a: the 2 s timer from `await asyncio.sleep(2)` fires") == 2
+    for task in ("transfer", "transfer#2"):
+        assert f"a: the 2 s timer from `await asyncio.sleep(2)` fires and wakes {task}" in lines
     assert "a: accounts['x'].balance: 0 → -1" in lines
 
 
@@ -175,8 +179,40 @@ def test_a_trace_shows_where_a_step_pauses():
 
     lines = with_source(str(check(alone(Racer(), always=[whole])).traces["whole"]))
     assert "a: main is ready to run at `await asyncio.sleep(0)`" in lines
-    assert "a: pauses while its loop is still busy" in lines
+    assert "a: pauses while its loop is still busy (an overlap)" in lines
     assert "waiting at the end:" not in lines
+
+
+class Spinner(Quiet):
+    async def main(self):
+        while True:
+            await asyncio.sleep(0)
+
+
+def test_the_pause_of_a_spinning_loop_is_no_overlap():
+    text = str(check(alone(Spinner(), eventually_always=[finishes])).traces["finishes"])
+    assert "a: pauses while its loop is still busy" in text
+    assert "overlap" not in text
+
+
+class Impatient(Quiet):
+    async def main(self):
+        with suppress(TimeoutError):
+            await asyncio.wait_for(asyncio.Event().wait(), 1)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(2):
+                await asyncio.Event().wait()
+        loop = asyncio.get_running_loop()
+        future = loop.create_future()
+        loop.call_later(3, id, future)
+        loop.call_later(4, future.set_result, None)
+        await future
+
+
+def test_a_timer_names_only_a_task_that_it_wakes():
+    steps = check(alone(Impatient())).traces["finishes"].steps
+    endings = [str(step).partition(" fires")[2] for step in steps]
+    assert endings == [" and wakes main", " and wakes main", "", " and wakes main"]
 
 
 class Failing(Quiet):
@@ -194,6 +230,20 @@ def test_an_exception_has_only_the_frames_of_the_program():
         with_source(text)
     )
     assert re.findall(r"\.py:\d+ in (\w+):", text) == ["main", "look_up"]
+
+
+class Misconfigured(Quiet):
+    async def main(self):
+        await asyncio.sleep(1)
+        if self.choose([True, False]):
+            await BrokerService("b", None, None, print).serve(None)
+        await Client.subscribe(None, {})
+
+
+def test_the_frames_of_the_own_broker_are_shown_if_it_is_the_program():
+    result = check(alone(Misconfigured()))
+    text = "\n".join(map(str, result.traces.values()))
+    assert {*re.findall(r"broker.(\w+)\.py:\d+ in", text)} >= {"service", "client"}
 
 
 PAYLOAD = b"<script>\x1b[2J\xff\n"
@@ -225,6 +275,11 @@ class Receiver(Quiet):
 @pytest.fixture(scope="module")
 def exchange():
     return check(Network({"a": Receiver(), "b": Sender()}, transport="tcp", at_last=[finishes]))
+
+
+def test_the_assumption_about_hang_ups_needs_a_stream_server(exchange):
+    assert "hangs up" not in str(exchange)
+    assert "hangs up" in str(check(echo(gives_up=False)))
 
 
 def test_bytes_stay_text(exchange, tmp_path):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from gc import get_referents
 from inspect import getattr_static
@@ -69,6 +70,7 @@ class Node:
     # While a model is checked, `f(node, *arguments)` replaces the function of this dotted name.
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
     _is_program: ClassVar[bool] = False  # tells a `Program` without importing asyncio
+    _uncollected: ClassVar[Callable[[], AbstractContextManager[None]]]  # only of a `Program`
 
     if not TYPE_CHECKING:  # type checkers should compare the arguments with those of __init__
 

@@ -7,11 +7,8 @@ import asyncio
 from contextlib import suppress
 
 import anyio
-from anyio._backends import _asyncio as backend
 
 from roamcheck import Network, Program
-
-backend.id = lambda value: 0  # anyio keeps addresses for its messages, and they differ between runs
 
 CACHES = ["anyio"]  # its tables by task and by loop
 
@@ -28,6 +25,7 @@ class Server(Program):
 
 
 class Client(Program):
+    stubs = {"builtins.id": Program.stable_id}
     received = None
 
     def __init__(self, native):

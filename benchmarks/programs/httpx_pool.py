@@ -7,17 +7,15 @@ import asyncio
 from contextlib import suppress
 
 import httpx
-from anyio._backends import _asyncio as backend
 from http_server import Server
 
 from roamcheck import Network, Program
-
-backend.id = lambda value: 0  # anyio keeps addresses for its messages, and they differ between runs
 
 CACHES = ["anyio", "httpx._transports.default.HTTPCORE_EXC_MAP"]
 
 
 class Client(Program):
+    stubs = {"builtins.id": Program.stable_id}
     horizon = 0.2  # excludes anyio's delay between the addresses of a host
     ignore = ("_ssl_context",)
     done = False

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import Any
 
-from roamcheck.checker.live.programs import program_shape, uncollected
+from roamcheck.checker.live.programs import program_shape
 from roamcheck.checker.live.structure import Difference
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
+from roamcheck.nodes.programs.discarded import COPIES
 
 from .network_lockstep import NetworkLockstep
 from .report import Disagreement
@@ -57,7 +58,7 @@ class ProgramLockstep(NetworkLockstep):
         self.thawed.clear()  # a collection may change them
         self.current = {}
         self.disabled_on.clear()
-        with uncollected():
+        with COPIES.uncollected():
             return super().run(budget, max_length)
 
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:

@@ -9,16 +9,13 @@ from __future__ import annotations
 import asyncio
 import gc
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from contextvars import Context, ContextVar
 from functools import partial
 from types import AsyncGeneratorType, BuiltinMethodType, CoroutineType, FrameType
 from typing import Any
 
-from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.programs.discarded import COPIES
 from roamcheck.nodes.programs.readers import READERS as FREEZER_READERS
 from roamcheck.nodes.values.adapters import frame_variables
 from roamcheck.nodes.values.class_layout import Reader
@@ -102,11 +99,3 @@ def program_shape(kind: Any) -> Shape:
         is_mutable=shape.is_mutable or issubclass(kind, asyncio.Future),
         is_value=shape.is_value and not readers and not is_of_loop,
     )
-
-
-@contextmanager
-def uncollected() -> Iterator[None]:
-    """Let no garbage be collected, as in the search. Its finalizers could change a live program."""
-    COPIES.collect_if_due()
-    with gc_disabled(may_collect=False), COPIES.paused():
-        yield

@@ -14,6 +14,7 @@ from typing import Any
 from roamcheck.nodes.class_node import CONSTRUCTION, allocate
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.programs.describe import Scene, Witness
+from roamcheck.nodes.programs.discarded import COPIES
 
 from .calls import NodeFailure, ScriptedCall
 from .choices import runs_between
@@ -56,10 +57,11 @@ class Life:
     @cached_property
     def scene(self) -> Scene:
         definition = self.state.definition
-        program = allocate(definition.kind)
-        witness = Witness(program)
-        for previous, call, script in self.history:
-            timers = () if previous is None else previous.timers
-            with suppress(NodeFailure), witness.watching(is_new=call.event in CONSTRUCTION):
-                ScriptedCall(definition, program, timers, script).run(call)
-        return witness.scene()
+        with COPIES.uncollected():
+            program = allocate(definition.kind)
+            witness = Witness(program)
+            for previous, call, script in self.history:
+                timers = () if previous is None else previous.timers
+                with suppress(NodeFailure), witness.watching(is_new=call.event in CONSTRUCTION):
+                    ScriptedCall(definition, program, timers, script).run(call)
+            return witness.scene()

@@ -6,6 +6,7 @@ A state is normally restored by thawing its form. That is impossible if it holds
 `ignore` has left attributes out. So each state also remembers one call that led to it, and is then
 restored by repeating the calls since its nearest thawable ancestor. No state of a program can be
 thawed, so the object that a step has just produced is kept as a *spare*, for a later step to use.
+A garbage collection ends all spares, so no result depends on when finalizers run.
 
 A program may hold an object that cannot even be read, such as a C parser. Such a state is *compared
 by history*: it also has the digest of the state before it, and the call between them. Handlers are
@@ -16,7 +17,7 @@ no restart, and states merge again once the object is gone.
 from __future__ import annotations
 
 import gc
-from collections import deque
+import weakref
 from collections.abc import Callable, Iterable
 from functools import cached_property, partial
 from typing import Any, NamedTuple
@@ -42,7 +43,6 @@ from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, al
 MIN_RUNS_PER_COLLECTION = 64
 MAX_RUNS_PER_COLLECTION = 32_768
 INTERVAL_GROWTH = 16
-MAX_SPARES = 256  # in a table; each is a whole program
 NOT_REPEATABLE = (
     "does something else when it runs again: a node may depend on nothing but itself and its input"
 )
@@ -68,9 +68,9 @@ class Derivation(NamedTuple):
 
 
 class Spare(NamedTuple):
-    """A live node that nobody uses, and the number of garbage collections before it was made."""
+    """A live program that nobody uses, and the number of garbage collections before it was made."""
 
-    node: Node
+    node: weakref.ref[Node]  # `discarded.py` holds it until the next collection
     collections: int
 
 
@@ -119,6 +119,12 @@ class LocalState:
         With `chooses_set_order`, the sets of a thawed node let the checker choose their iteration
         order.
         """
+        if not self.kind._is_program:
+            return self.rebuild(chooses_set_order)
+        with self.kind._uncollected():
+            return self.rebuild(chooses_set_order)
+
+    def rebuild(self, chooses_set_order: bool) -> Node:
         # To thaw is to rebuild a node from its frozen form. Walk back to the nearest state that
         # allows it, collecting the calls to repeat from there.
         history: list[Derivation] = []
@@ -149,13 +155,24 @@ class LocalState:
                 raise not_repeatable(self.definition, call) from None
         return node
 
+    def keep_spare(self, node: Node) -> None:
+        self.spares.append(Spare(weakref.ref(node), count_collections()))
+
+    def peek(self) -> Node:
+        """Return a program that the caller only reads, and does not keep. It remains a spare."""
+        with self.kind._uncollected():
+            node = self.restore()
+            self.keep_spare(node)
+        return node
+
     def take_spare(self) -> Node | None:
-        """Return a spare, unless a collection may have run a finalizer that changed it."""
+        """Return a spare, unless there has been a garbage collection since it was made.
+
+        Even an equal form would not show that it is unchanged: the garbage may have been all that
+        would keep an object alive once the program drops it.
+        """
         node, collections = self.spares.pop()
-        if collections == count_collections():
-            return node
-        is_visible = not self.definition.kind.ignore
-        return node if is_visible and freeze_node(self.definition, node).form == self.form else None
+        return node() if collections == count_collections() else None
 
     def describe_change(self, node: Node) -> str | None:
         """Return the first difference between a live node and this state, or None."""
@@ -200,7 +217,6 @@ class LocalStateTable:
         self.may_restart = may_restart
         self.may_merge = may_merge
         self.states: dict[tuple[Form, str], LocalState] = {}  # by form and context
-        self.spare_owners: deque[LocalState] = deque()  # of the latest spares, oldest first
         self.runs = 0  # of handlers, since the last garbage collection
         self.runs_per_collection = MIN_RUNS_PER_COLLECTION
         self.sampled: set[str] = set()  # the places at which set orders were left out
@@ -289,9 +305,21 @@ class LocalStateTable:
         # `widths` has the number of options at each choice of a run.
         if first.widths != second.widths or result_key(result) != result_key(repeated):
             definition.guards.verify()  # a changed global is the better explanation
+            if definition.kind._is_program:
+                self.refuse_stored_address(definition, derivation)
             change = isinstance(result, Transition) and result.state.describe_change(second.node)
             raise not_repeatable(definition, call, change or None)
         return first, result
+
+    def refuse_stored_address(self, definition: NodeDefinition, derivation: Derivation) -> None:
+        """Raise ModelError if a program's step keeps or sends a result of `id`."""
+        guards: Any = definition.guards
+        for state in self.states.values():  # an earlier step may have made the call
+            state.spares.clear()
+        with guards.recording_addresses() as places:
+            _, result = self.run(definition, derivation, is_guarded=False)
+        if isinstance(result, Transition):
+            guards.refuse_addresses(definition, places, repr((result.state.form, result.sends)))
 
     def after_run(self, effects: ScriptedCall, call: HandlerCall) -> None:
         """Check that a guarded run changed no shared state, and note if it skipped set orders."""
@@ -308,11 +336,22 @@ class LocalStateTable:
         runner: type[ScriptedCall] = ScriptedCall,
     ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
-        state, call, script = derivation
-        if not definition.kind._is_program:  # programs see to their own collection
-            self.runs += 1
+        if definition.kind._is_program:
+            with definition.kind._uncollected():
+                return self.run_and_freeze(definition, derivation, is_guarded, runner)
+        self.runs += 1
         if self.runs >= self.runs_per_collection and not gc.isenabled():
             self.collect_garbage()
+        return self.run_and_freeze(definition, derivation, is_guarded, runner)
+
+    def run_and_freeze(
+        self,
+        definition: NodeDefinition,
+        derivation: Derivation,
+        is_guarded: bool,
+        runner: type[ScriptedCall],
+    ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
+        state, call, script = derivation
         node = allocate(definition.kind) if state is None else state.restore(chooses_set_order=True)
         effects = runner(definition, node, () if state is None else state.timers, script)
         try:
@@ -337,14 +376,8 @@ class LocalStateTable:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
         if definition.kind._is_program and after.derivation == derivation:
-            self.keep_spare(after, node)
+            after.keep_spare(node)
         return effects, Transition(after, sends)
-
-    def keep_spare(self, state: LocalState, node: Node) -> None:
-        state.spares.append(Spare(node, count_collections()))
-        self.spare_owners.append(state)
-        if len(self.spare_owners) > MAX_SPARES:
-            del self.spare_owners.popleft().spares[:1]
 
     def collect_garbage(self) -> None:
         """Free the live nodes that have cycles, since the engines disable the collector.
@@ -410,7 +443,10 @@ def not_repeatable(
 ) -> ModelError:
     text = f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}"
     if definition.kind._is_program:
-        text += "; if it iterates over a set of functions or other objects, use a list or a dict"
+        text += (
+            "; if it iterates over a set of functions or other objects, use a list or a dict; if it"
+            ' computes with id(), add "builtins.id": Program.stable_id to its stubs'
+        )
     return ModelError(text)
 
 

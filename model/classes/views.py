@@ -77,6 +77,7 @@ class Views(ObjectLayer):
     def __init__(self, packer: Packer, shares_copies: bool, has_pools: bool = False) -> None:
         self.packer = packer
         self.has_pools = has_pools
+        self.uncollected = packer.references.uncollected
         self.pools: dict[tuple[str, Fields, Hashable], Lookalikes] = {}  # by node and projection
         self.shares_copies = shares_copies
         self.lent: set[LocalState] = set()  # the copies that the current call has received
@@ -84,9 +85,13 @@ class Views(ObjectLayer):
         self.copies: dict[LocalState, Any] = {}
         self.keys: dict[Any, int] = {}  # a short key for each projection, by its frozen form
         # No property sees these copies, so they need no verification.
-        self.private_copy = lru_cache(MAX_RESTORED)(LocalState.restore)
+        self.cached_copy = lru_cache(MAX_RESTORED)(LocalState.restore)
         # By (state, attribute names), a key for the state restricted to those attributes.
         self.projection = cache(self.project)
+
+    def private_copy(self, state: LocalState) -> Any:
+        # A garbage collection could change a program while it waits in the cache.
+        return state.peek() if state.kind._is_program else self.cached_copy(state)
 
     def pack(self, message: Any) -> Any:
         return self.packer.pack(message)
@@ -190,7 +195,8 @@ class Views(ObjectLayer):
         if not self.shares_copies:
             self.copies.clear()
         try:
-            result = prop.call({name: self.copy(state) for name, state in states.items()})
+            with self.uncollected():
+                result = prop.call({name: self.copy(state) for name, state in states.items()})
         except Exception:
             self.verify()  # an earlier call may have damaged a copy
             raise

@@ -30,7 +30,7 @@ from roamcheck.nodes.guards.external import SUSPECT_NAMES, external_name
 
 from .refusals import refusing
 
-COPIES_PER_COLLECTION = 64
+COPIES_PER_COLLECTION = 256  # each collection also ends the spares; see `model/classes/table.py`
 REMAINS = "_remains_of_program"  # an attribute that a copy has only during a collection
 AWAITABLE_TYPES = ("coroutine", "async_generator_asend", "async_generator_athrow")
 
@@ -63,14 +63,19 @@ class Copies:
         return self.held[id(program)][1]
 
     @contextmanager
-    def paused(self) -> Iterator[None]:
-        """Let no collection become due, for a caller that keeps copies running side by side."""
+    def uncollected(self) -> Iterator[None]:
+        """Collect now if that is due, and then no more: a finalizer could change a copy."""
+        self.collect_if_due()
         was_paused = self.is_paused
+        was_collecting = gc.isenabled()
         self.is_paused = True
+        gc.disable()
         try:
             yield
         finally:
             self.is_paused = was_paused
+            if was_collecting:
+                gc.enable()
 
     def collect_if_due(self) -> None:
         if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:

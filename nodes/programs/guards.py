@@ -8,7 +8,7 @@ that it will suggest, to find the rest. Nothing else that a survey computes is e
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from types import FrameType
 from typing import Any, TypeVar
@@ -22,6 +22,7 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
 
 from .environment import INSTALLATION_MODULES
+from .object_ids import ID_STUB, recording_addresses
 from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, find_caller, refuse, stop
 from .remedies import SUGGESTED_STUBS, Obstacle, report, suggested_stub
 from .sockets import STAND_INS
@@ -99,6 +100,21 @@ class ProgramGuards(Guards):
         outside.callback(super().begin_import(name))
         return outside.close
 
+    # ---- addresses -------------------------------------------------------------------------------
+
+    recording_addresses = staticmethod(recording_addresses)
+
+    def refuse_addresses(self, definition: Any, places: Mapping[int, str], result: str) -> None:
+        """Raise ModelError if the text of a step's result has one of the recorded addresses."""
+        for address, place in places.items():
+            if str(address) in result or f"{address:x}" in result.lower():
+                text = f"{definition.name} keeps the result of id() {place}, which varies"
+                self.obstacles[ID_STUB, definition.kind] = Obstacle(
+                    text, class_name=definition.kind.__name__, stub=ID_STUB
+                )
+                self.missing_stubs.append((definition.stubs, ID_STUB))
+                raise ModelError(self.report())
+
     # ---- shared state ----------------------------------------------------------------------------
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
@@ -139,7 +155,7 @@ class ProgramGuards(Guards):
         has_changed = bool(self.missing_stubs) or len(self.shared.harmless) > before
         while self.missing_stubs:
             stubs, path = self.missing_stubs.pop()
-            stubs.add({path: suggested_stub(path)})
+            stubs.add({path: suggested_stub(path, stubs.kind)})
         return has_changed
 
     def end_survey(self) -> str:

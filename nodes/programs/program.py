@@ -23,6 +23,7 @@ from .environment import ENVIRONMENT
 from .guards import ProgramGuards
 from .hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .loop import Loop
+from .object_ids import stable_id
 from .readers import READERS
 from .refusals import REFUSED_FUNCTIONS
 from .settings import changed_setting, setting_errors, settings_of
@@ -62,9 +63,11 @@ class Program(Node):
     _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
     _is_program = True
     _readers = READERS
+    _uncollected = COPIES.uncollected
     _hashes = ConstantHashes
     _builtin_stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
     _program_guards = ProgramGuards
+    stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
 
     def __init_subclass__(cls, **options: Any) -> None:
         """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
@@ -83,7 +86,8 @@ class Program(Node):
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
         require_program_class(type(self))
-        effects.unguarded(COPIES.collect_if_due)
+        if crashed is None:  # on a restart, a finalizer could change a durable attribute
+            effects.unguarded(COPIES.collect_if_due)
         remains = COPIES.hold(self)
         if crashed is not None:
             remains.earlier_lives.append((crashed, remains.tasks))

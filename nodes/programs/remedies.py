@@ -42,6 +42,7 @@ SUGGESTED_STUBS = {
     "secrets.choice": "lambda node, items: items[0]",
     **dict.fromkeys((f"uuid.uuid{version}" for version in (1, 4, 6, 7, 8)), OWN_UUID),
     "uuid.getnode": "lambda node: 1",
+    "builtins.id": "Program.stable_id",
 }
 MODULES = {"random": random, "uuid": uuid}  # that these use
 STUB_ADVICE = (
@@ -59,8 +60,8 @@ class Obstacle(NamedTuple):
     harmless: str = ""
 
 
-def suggested_stub(path: str) -> Callable[..., Any]:
-    stub: Callable[..., Any] = eval(SUGGESTED_STUBS[path], dict(MODULES))
+def suggested_stub(path: str, program: type) -> Callable[..., Any]:
+    stub: Callable[..., Any] = eval(SUGGESTED_STUBS[path], {**MODULES, "Program": program})
     return stub
 
 
@@ -92,7 +93,7 @@ def stub_lines(obstacles: Sequence[Obstacle]) -> Iterator[str]:
             line = f'        "{path}": {SUGGESTED_STUBS[path]},'
             yield line if len(line) <= WIDTH else line.replace(": ", ":\n            ", 1)
         yield "    }"
-    if obstacles:
+    if any(SUGGESTED_STUBS[each.stub].startswith("lambda") for each in obstacles):
         yield wrapped(STUB_ADVICE)
 
 

@@ -14,8 +14,8 @@ from __future__ import annotations
 import logging
 import sys
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass
 from enum import Enum, Flag
 from functools import _lru_cache_wrapper
@@ -77,6 +77,7 @@ class References:
         self.classes: dict[type, tuple[ClassLayout, str]] = {}  # the results of `describe`
         self.readers: dict[type, Reader] = {}  # those of the node classes among the roots
         self.hashes: Hashes | None = None  # likewise
+        self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
         self.local_names: set[str] = set()
         self.is_searching = False  # if so, which constants are added depends on the process
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
@@ -213,6 +214,7 @@ class References:
 
     def _add_hooks(self, program: Any) -> None:
         self.readers.update(program._readers)
+        self.uncollected = program._uncollected
         self.hashes = self.hashes or program._hashes(self)
 
     def _enum_term(self, member: Enum) -> Term:

@@ -3,12 +3,15 @@
 import asyncio
 import gc
 
-from roamcheck import Network, Program
+import pytest
+
+from roamcheck import Network, Program, check
 from roamcheck.checker.loading.watchdog import WatchedBlock, sample
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.live import LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.programs import discarded
 
 
 class Counter(Program):
@@ -45,7 +48,13 @@ def started(program):
     return nodes.table, result.state
 
 
-def test_the_cost_of_a_step_does_not_grow_along_a_chain(monkeypatch):
+@pytest.fixture
+def no_collections():
+    with discarded.COPIES.uncollected():
+        yield
+
+
+def test_the_cost_of_a_step_does_not_grow_along_a_chain(monkeypatch, no_collections):
     table, state = started(Counter())
     calls = []
     run = ScriptedCall.run
@@ -58,17 +67,11 @@ def test_the_cost_of_a_step_does_not_grow_along_a_chain(monkeypatch):
     assert [state.restore().count for _ in range(3)] == [20] * 3
 
 
-def test_a_spare_that_a_finalizer_has_changed_is_not_used():
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        _, state = started(Littering())
-        gc.collect(0)
-        assert [spare.node.count for spare in state.spares] == [-1, -1]
-        assert state.restore().count == 0
-    finally:
-        if was_enabled:
-            gc.enable()
+def test_a_spare_that_a_finalizer_has_changed_is_not_used(no_collections):
+    _, state = started(Littering())
+    gc.collect(0)
+    assert [spare.node().count for spare in state.spares] == [-1, -1]
+    assert state.restore().count == 0
 
 
 class Resource:
@@ -77,6 +80,65 @@ class Resource:
 
     def __del__(self):
         self.program.is_released = True
+
+
+class Sharing(Program):
+    """Its garbage refers to a resource. Collecting it changes nothing until a later step."""
+
+    overlaps = 0
+    durable = ("is_released",)
+    count = 0
+
+    def __init__(self):
+        self.is_released = False
+
+    async def main(self):
+        self.resource = Resource(self)
+        garbage = [self.resource, Litter(self)]
+        garbage.append(garbage)
+        del garbage
+        await asyncio.sleep(1)
+        del self.resource
+        await asyncio.sleep(1)
+
+
+def is_untouched(p):
+    return not p.is_released
+
+
+def is_not_littered(p):
+    return p.count == 0
+
+
+class Holding(Program):
+    is_released = False
+
+    async def main(self):
+        self.resource = Resource(self)
+        garbage = [self.resource]
+        garbage.append(garbage)
+
+
+def test_a_spare_is_not_used_after_a_collection_even_if_it_looks_the_same(no_collections):
+    _, state = started(Holding())
+    gc.collect(0)
+    program = state.restore()
+    del program.resource
+    assert not program.is_released
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("threshold", [0, 1])
+@pytest.mark.parametrize("copies", [1, 3, 1000])
+def test_the_result_does_not_depend_on_when_garbage_is_collected(threshold, copies, monkeypatch):
+    monkeypatch.setattr(discarded, "COPIES_PER_COLLECTION", copies)
+    network = Network({"p": Sharing()}, crashes=1, always=[is_untouched, is_not_littered])
+    thresholds = gc.get_threshold()
+    gc.set_threshold(threshold, 1, 10**6)
+    try:
+        check(network).assert_holds()
+    finally:
+        gc.set_threshold(*thresholds)
 
 
 SAMPLES = []

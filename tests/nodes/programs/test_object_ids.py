@@ -1,0 +1,67 @@
+"""A program that keeps a result of `id` is refused, with a stub that admits it."""
+
+import pytest
+
+from roamcheck.nodes.errors import RoamcheckError
+from support.one_program import OneProgram
+
+pytestmark = pytest.mark.integration
+THING = "class Thing: pass"
+STUB = '"builtins.id": Program.stable_id'
+MEMBERS = f"stubs = {{{STUB}}}"
+
+
+@pytest.mark.parametrize("kept", ["id(self)", "f'at {id(self):x}'", "{id(self): 1}"])
+def test_the_refusal_names_the_line_and_the_stub_admits_it(kept, tmp_path):
+    body = f"id(Thing())\nawait asyncio.sleep(1)\nself.result = {kept}"
+    program = OneProgram(body, module=THING)
+    with pytest.raises(RoamcheckError) as refusal:
+        program.check(tmp_path)
+    assert f"id() at {program.location(kept)}" in str(refusal.value)
+    assert STUB in str(refusal.value)
+    assert OneProgram(body, module=THING, members=MEMBERS).check(tmp_path).ok
+
+
+def test_live_objects_have_lasting_and_distinct_numbers(tmp_path):
+    body = """
+        things = [Thing(), Thing(), [], [], None, self, asyncio.current_task()]
+        numbers = [id(thing) for thing in things]
+        await asyncio.sleep(1)
+        assert numbers[::-1] == [id(thing) for thing in reversed(things)]
+        self.result = len(set(numbers))
+    """
+    assert OneProgram(body, "subject.result == 7", THING, MEMBERS).check(tmp_path).ok
+
+
+def test_the_owner_of_a_number_is_part_of_the_state(tmp_path):
+    body = """
+        things = [Thing(), Thing()]
+        number = id(things[self.choose([0, 1])])
+        await asyncio.sleep(1)
+        self.result = id(things[0]) == number
+    """
+    assert not OneProgram(body, "subject.result", THING, MEMBERS).check(tmp_path).ok
+
+
+def test_numbers_are_reused_so_that_an_endless_program_converges(tmp_path):
+    body = "while True:\n    self.result = id(Thing())\n    await asyncio.sleep(1)"
+    assert OneProgram(body, module=THING, members=MEMBERS).check(tmp_path).ok
+
+
+def test_deepcopy_and_tables_from_an_import_keep_working(tmp_path):
+    module = """
+        import copy
+        class Ring:
+            def __deepcopy__(self, memo):
+                memo[id(self)] = other = Ring()
+                other.next = copy.deepcopy(self.next, memo)
+                return other
+        NAMES = {id(Ring): "ring"}
+    """
+    body = """
+        ring = Ring()
+        ring.next = ring
+        other = copy.deepcopy(ring)
+        self.result = other.next is other and NAMES[id(Ring)]
+    """
+    assert OneProgram(body, "subject.result == 'ring'", module, MEMBERS).check(tmp_path).ok

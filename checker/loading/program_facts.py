@@ -38,7 +38,9 @@ class ProgramFacts:
             for name, each in built
             if name in each.by_history
         }
-        self.has_stream_server = any(name in each.stream_servers for name, each in built)
+        self.has_stream_server = any(
+            name in names for name, each in built for names in each.stream_servers
+        )
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def lines(self) -> Iterator[str]:

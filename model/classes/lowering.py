@@ -7,7 +7,7 @@ which dict orders are irrelevant, and is replaced when an assumption fails.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import ChainMap, Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
@@ -51,8 +51,8 @@ class BuiltProgram(NamedTuple):
 
     settings: Any
     packages: set[str]
-    by_history: Mapping[str, str]  # its table's, which the search goes on to fill
-    stream_servers: set[str]  # likewise
+    by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
+    stream_servers: list[set[str]]  # likewise
 
 
 # By the node's name. A heading needs them, and has only the network.
@@ -172,12 +172,18 @@ class ClassNodes:
         if blueprint.kind._is_program:
             program: Any = state.restore()
             known = BUILT_PROGRAMS.setdefault(blueprint, {})
-            table = self.table
-            if name in known:  # a replay builds it again, and meets fewer states than the search
-                table.by_history.update(known[name].by_history)
-                table.stream_servers.update(known[name].stream_servers)
+            # A replay or a diagnosis builds it again, possibly while the search is still running.
+            earlier = known.get(name)
             known[name] = BuiltProgram(
-                program._settings, self.findings.packages, table.by_history, table.stream_servers
+                settings=program._settings,
+                packages=self.findings.packages,
+                by_history=ChainMap(
+                    *(earlier.by_history.maps if earlier else ()), self.table.by_history
+                ),
+                stream_servers=[
+                    *(earlier.stream_servers if earlier else ()),
+                    self.table.stream_servers,
+                ],
             )
         return state
 

@@ -17,8 +17,10 @@ import pytest
 from roamcheck import Network, Program, check, replay
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
+from roamcheck.checker.loading.program_facts import ProgramFacts
 from roamcheck.checker.traces import export
 from roamcheck.checker.traces.replay import Execution, build_trace
+from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.programs.describe import bytes_text
 from roamcheck.server.broker import Client
@@ -280,6 +282,19 @@ def exchange():
 def test_the_assumption_about_hang_ups_needs_a_stream_server(exchange):
     assert "hangs up" not in str(exchange)
     assert "hangs up" in str(check(echo(gives_up=False)))
+
+
+@pytest.mark.integration
+def test_a_build_during_the_search_does_not_hide_what_the_search_finds():
+    network = echo(gives_up=False)
+    searching = ClassNodes(network, merges_dicts=False)
+    assert searching.initial_states
+    assert ClassNodes(network, merges_dicts=False).initial_states
+    searching.table.stream_servers.add("server")
+    searching.table.by_history["client"] = "Parser"
+    facts = ProgramFacts(network)
+    assert facts.has_stream_server
+    assert facts.by_history == {"client": "Parser"}
 
 
 def test_bytes_stay_text(exchange, tmp_path):

@@ -41,6 +41,7 @@ class Precision:
         # A need is not raised where it is found, since the user's code could catch it.
         self.needed: dict[str, int] = {}
         self.warnings: dict[str, str] = {}  # the first of each kind
+        self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
 
     def need(self, key: str, limit: int) -> None:

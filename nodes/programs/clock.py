@@ -8,7 +8,6 @@ the model's ticks move all clocks together, and a timeout only releases the time
 from __future__ import annotations
 
 import math
-import re
 import sys
 from asyncio import TimerHandle
 from collections.abc import Iterable
@@ -19,13 +18,14 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.class_node import Effects, Node
 from roamcheck.nodes.timing import CLOCK, OF_CLOCK, PATIENT_CLOCK, RESUMING, TICK_DIVIDES, Precision
 
+from .detection import names_stand_in, watch
 from .readings import (
     CHECKER,
     EPOCH,
     LATEST,
+    LIBRARY,
     MICROSECOND,
     SECOND,
-    Elapsed,
     Instant,
     Timestamp,
     caller,
@@ -38,7 +38,6 @@ from .readings import (
 # How much of the current time a state has. At the last level, readings are of type `float` itself.
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
 LONG = 50  # steps of one node, after which its time may never stop
-LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
 
 
 class Timer(NamedTuple):
@@ -64,6 +63,7 @@ class Clock:
         self.latest = EPOCH
         self.is_still = False  # whether the last step has only aged readings that were forgotten
         self.is_patient = False
+        self.is_exposed = False  # whether code outside asyncio has got a reading
         self.last_run = EPOCH  # of the loop
         self.awaited: Timer | None = None  # the `deciding_timer` when this step began
         self.era = self.eras = 0
@@ -118,9 +118,18 @@ class Clock:
         module = module_of(frame)
         if module.startswith("logging."):  # a record's time influences nothing
             return in_unit(EPOCH, unit)
-        if self.tick is None and not module.startswith(LIBRARY):
-            self.warn_of_reading(frame)
+        if not module.startswith(LIBRARY):
+            self.expose()
+            if self.tick is None:
+                self.warn_of_reading(frame)
         return self.read(unit)
+
+    def expose(self) -> None:
+        """Prepare for code that may tell a reading from a real number."""
+        if self.level < PLAIN:
+            self.is_exposed = True
+            self.precision.exposed.add(self.name)
+            watch(self)
 
     def warn_of_reading(self, frame: FrameType) -> None:
         # `__init__` may read the clock before its `tick` is known.
@@ -160,6 +169,13 @@ class Clock:
         if self.name not in self.precision.reasons:
             self.precision.reasons[self.name] = place_of(sys._getframe(1))
 
+    def need_plainer(self) -> None:
+        """Have readings be more like real floats, since code may have told them apart."""
+        if self.level < ABSOLUTE:
+            self.need_absolute()
+        else:
+            self.precision.need(self.key("level"), PLAIN)
+
     def need_resolution(self, duration: float) -> None:
         """Have the model's ticks divide a duration that the program adds or compares."""
         # What asyncio adds becomes a timer, and counts as one.
@@ -172,15 +188,10 @@ class Clock:
         if self.precision.tick is not None and microseconds % self.precision.tick:
             self.precision.need(f"{TICK_DIVIDES}{microseconds}", 1)
 
-    def inspect(self, complaints: Iterable[object]) -> None:
+    def inspect(self, errors: Iterable[BaseException | None]) -> None:
         """Use plainer numbers if an error says that some C code did not accept a reading."""
-        for complaint in complaints:
-            arguments = complaint.args if isinstance(complaint, BaseException) else (complaint,)
-            words = {w for text in arguments if type(text) is str for w in re.findall(r"\w+", text)}
-            if words & {Instant.__name__, Elapsed.__name__}:
-                self.need_absolute()
-            elif Timestamp.__name__ in words and self.level == ABSOLUTE:
-                self.precision.need(self.key("level"), PLAIN)
+        if any(error is not None and names_stand_in(error) for error in errors):
+            self.need_plainer()
 
     # ---- timers ----------------------------------------------------------------------------------
 

@@ -21,6 +21,7 @@ from roamcheck.nodes.guards.purity import ALIASES, Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
 
+from .detection import prepare
 from .environment import INSTALLATION_MODULES
 from .object_ids import ID_STUB, recording_addresses
 from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, find_caller, refuse, stop
@@ -82,6 +83,7 @@ class ProgramGuards(Guards):
         stop(Obstacle(f"{call}, whose result varies: add {path!r} to its stubs"))
 
     def enter(self, frame: FrameType) -> None:
+        prepare(frame)
         if RUNNING.effects is None:
             super().enter(frame)
         elif str(frame.f_globals.get("__name__")).startswith(INSTALLATION_MODULES):

@@ -7,7 +7,7 @@ import gc
 import socket
 import sys
 from collections.abc import Callable, Coroutine, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from contextvars import Context
 from typing import TYPE_CHECKING, Any
 
@@ -15,11 +15,12 @@ from roamcheck.nodes.class_node import CURRENT, Effects, refers_to
 
 from .clock import Clock
 from .describe import note_timer
+from .detection import watchable
 from .discarded import COPIES
 from .environment import own_finalizers
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
-from .refusals import RefusingLoop, refusing
+from .refusals import RUNNING, RefusingLoop, refusing
 from .sockets import STAND_INS, Kernel
 from .time_functions import serving_dates
 
@@ -97,7 +98,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 refusing(effects),
                 own_finalizers(self.finalizers),
                 serving_dates(),
+                # A step that is run again, to restore a program, has been watched before.
+                nullcontext() if RUNNING.obstacles is None else watchable(),
             ):
+                if self.clock.is_exposed:
+                    self.clock.expose()
                 yield
         finally:
             sys.set_asyncgen_hooks(*hooks)

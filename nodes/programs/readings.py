@@ -8,8 +8,8 @@ again, and remembers more.
 
 A reading is not a `float`, because C code reads the value of a subclass without calling any method:
 `struct.pack`, `"%f" % t` and `json.dumps` would go unnoticed. On any other object it has to call
-`__float__` or `__index__`, or ask for its `__class__`. Once the absolute time is compared, the
-clock returns real floats.
+`__float__` or `__index__`, or ask for its `__class__`, or else reject it, which `detection.py`
+notices. Once the absolute time is compared, the clock returns floats.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, Protocol
 
+from roamcheck.nodes.class_node import CURRENT
+
 SECOND = 1_000_000_000  # times are whole nanoseconds
 MICROSECOND = 1_000
 EPOCH = 1_704_110_400 * SECOND  # noon on 1 January 2024, UTC
@@ -28,6 +30,10 @@ EPOCH = 1_704_110_400 * SECOND  # noon on 1 January 2024, UTC
 EARLIEST = EPOCH // 2
 LATEST = EPOCH * 1_000
 CHECKER = tuple(f"roamcheck.{package}." for package in ("nodes", "model", "checker", "app"))
+LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
+# These modules do the same with a reading as with a float, or nothing that matters.
+INDIFFERENT = (*LIBRARY, "abc.", "copy.", "logging.", "importlib.", "_frozen_importlib")
+GLOBALS = globals()
 Comparison = Callable[[Any, Any], bool]
 
 
@@ -46,6 +52,7 @@ class Source(Protocol):
     def need_reach(self) -> None: ...
     def need_phase(self) -> None: ...
     def need_absolute(self) -> None: ...
+    def need_plainer(self) -> None: ...
     def need_resolution(self, duration: float) -> None: ...
 
 
@@ -75,7 +82,34 @@ def caller() -> FrameType:
     return frame
 
 
-class Reading:
+def note_use_of_class() -> None:
+    program = getattr(CURRENT.get(), "node", None)
+    loop = getattr(program, "_loop", None) if getattr(program, "_is_program", False) else None
+    if loop is not None and not module_of(sys._getframe(2)).startswith(INDIFFERENT):
+        loop.clock.need_plainer()
+
+
+class StandIn(type):
+    """The type of a class that stands for `float`. A program may get one from `map(type, ...)`."""
+
+    def __eq__(cls, other: object) -> bool:
+        note_use_of_class()
+        return cls is other
+
+    def __hash__(cls) -> int:
+        note_use_of_class()
+        return type.__hash__(cls)
+
+    def __repr__(cls) -> str:
+        note_use_of_class()
+        return type.__repr__(cls)
+
+    def __getattribute__(cls, name: str) -> Any:
+        note_use_of_class()
+        return type.__getattribute__(cls, name)
+
+
+class Reading(metaclass=StandIn):
     """A number of which the state has only a part."""
 
     __slots__ = ("clock",)
@@ -103,9 +137,13 @@ class Reading:
             return type(self)
         return type(self.revealed())
 
-    def __getattr__(self, name: str) -> Any:
-        if name in Reading.__slots__ or not (hasattr(float, name) or hasattr(int, name)):
-            raise AttributeError(f"'float' object has no attribute {name!r}")
+    def __getattribute__(self, name: str) -> Any:
+        """Show other code only the attributes of a number, as for `getattr(t, "value", t)`."""
+        frame = sys._getframe(1)
+        is_own = frame.f_globals is GLOBALS or name == "__class__"
+        if is_own or module_of(frame).startswith((*CHECKER, "copy.")):
+            return object.__getattribute__(self, name)
+        getattr(self.number(), name)  # raises AttributeError for any value
         return getattr(self.revealed(), name)
 
     def __hash__(self) -> int:
@@ -365,13 +403,21 @@ class Elapsed(Reading):
     __rmul__ = __mul__
 
 
-class Timestamp(float):
+class Timestamp(float, metaclass=StandIn):
     """An absolute reading. Sums and differences are rounded like those of an `Instant`.
 
     Otherwise 0.1 s after `start`, `now - start >= 0.1` could be false, which no real clock allows.
     """
 
     __slots__ = ()
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return Timestamp if module_of(caller()).startswith(CHECKER) else float
+
+    def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
+        note_use_of_class()  # a float is pickled in another way
+        return Timestamp, (float(self),)
 
     def __add__(self, other: Any) -> Any:
         return Timestamp(round(float(self) + other, 6)) if is_number(other) else NotImplemented

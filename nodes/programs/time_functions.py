@@ -14,7 +14,7 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 
-from .readings import SECOND, module_of, revealed
+from .readings import LIBRARY, SECOND, module_of, revealed
 
 CLOCKS = ("time", "monotonic", "perf_counter")
 # These read the clock unless they are given a time, after so many other arguments.
@@ -31,6 +31,14 @@ def read(program: Any, unit: int = SECOND) -> Any:
 
 def read_nanoseconds(program: Any) -> Any:
     return read(program, unit=1)
+
+
+def deadline(program: Any, timer: Any) -> Any:
+    """Replace the methods through which asyncio hands out a reading of its own."""
+    caller = sys._getframe(2)  # beyond the stub's dispatcher
+    if not module_of(caller).startswith(LIBRARY):
+        program._loop.clock.expose()
+    return timer._when
 
 
 def conversion(name: str) -> Callable[..., Any]:
@@ -54,6 +62,8 @@ TIME_STUBS: dict[str, Callable[..., Any]] = {
     **{f"time.{name}": read for name in CLOCKS},
     **{f"time.{name}_ns": read_nanoseconds for name in CLOCKS},
     **{f"time.{name}": conversion(name) for name in CONVERSIONS},
+    "asyncio.TimerHandle.when": deadline,
+    "asyncio.Timeout.when": deadline,
 }
 
 

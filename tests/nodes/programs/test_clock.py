@@ -19,6 +19,10 @@ ABSOLUTE_USES = [
     *("indented_json", "decimal", "fmod", "hex", "unbound", "sum", "fromtimestamp", "gmtime"),
     *("strftime", "now", "today"),
 ]
+TYPE_TESTS = [
+    *("decimal", "unbound", "marshal", "sqlite", "pickle", "is", "in", "same", "subclass", "name"),
+    *("table", "mapped", "class", "match", "attribute"),
+]
 AGES = ["difference", "deadline", "cutoff", "remaining", "scaled", "min", "rounded"]
 pytestmark = pytest.mark.integration
 
@@ -40,6 +44,45 @@ def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
     result = checked("stamps_once", use=use)
     assert statuses(result) == {"is_called": "holds"}
     assert clock_limits(result.system.branch_limits) == {"clock of server: level": 2}
+
+
+@pytest.mark.parametrize("use", TYPE_TESTS)
+def test_code_cannot_tell_a_reading_from_a_float(use):
+    assert statuses(checked("tests_type", use=use)) == {"is_never_true": "violated"}
+
+
+@pytest.mark.parametrize("source", ["stored", "elapsed", "timer"])
+@pytest.mark.parametrize("use", ["marshal", "is"])
+def test_code_cannot_tell_an_old_or_derived_reading_from_a_float(use, source):
+    assert statuses(checked("tests_type", use=use, source=source)) == {"is_never_true": "violated"}
+
+
+def test_the_frame_that_first_reads_the_clock_is_watched():
+    assert statuses(checked("in_one_frame")) == {"is_never_true": "violated"}
+
+
+def test_another_trace_function_keeps_its_events():
+    lines = set()
+
+    def trace(frame, event, _):
+        if frame.f_code.co_qualname != "InOneFrame.main":
+            return None
+        lines.add(frame.f_lineno - frame.f_code.co_firstlineno)
+        return trace
+
+    previous = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        result = checked("in_one_frame")
+        assert sys.gettrace() is trace
+    finally:
+        sys.settrace(previous)
+    assert statuses(result) == {"is_never_true": "violated"}
+    assert lines >= {1, 2, 3, 4, 5}
+
+
+def test_errors_and_type_tests_of_other_values_leave_the_time_relative():
+    assert statuses(checked("unrelated", max_states=20)) == {"is_never_true": "holds"}
 
 
 def test_dates_come_from_the_clock_only_during_a_check():

@@ -2,10 +2,14 @@
 
 import asyncio
 import json
+import marshal
 import math
+import pickle
+import sqlite3
 import struct
 import time
 import zlib
+from contextlib import suppress
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from time import monotonic, perf_counter_ns
@@ -116,6 +120,94 @@ def stamps():
 
 def stamps_once(use, horizon=None, tick=None):
     return network(Once(use=use, horizon=horizon, tick=tick), at_last=[is_called])
+
+
+# ---- every way in which code can tell a reading from a float --------------------------------------
+
+
+def matches(value):
+    match value:
+        case float():
+            return True
+    return False
+
+
+def suppressed(value):
+    with suppress(Exception):
+        return bool(marshal.dumps([value]))
+
+
+def bound(value):
+    with suppress(sqlite3.Error):
+        return bool(DATABASE.execute("select ?", (value,)))
+
+
+DATABASE = sqlite3.connect(":memory:", check_same_thread=False)
+# Each is true for a float.
+TESTS = {
+    "decimal": lambda t: guarded(lambda: Decimal(t)) is not None,
+    "unbound": lambda t: guarded(lambda: float.__add__(t, 1)) is not None,
+    "marshal": suppressed,
+    "sqlite": bound,
+    "pickle": lambda t: len(pickle.dumps(t)) == len(pickle.dumps(0.5)),
+    "is": lambda t: type(t) is float,
+    "in": lambda t: type(t) in (int, float),
+    "same": lambda t: type(t) is type(math.pi),
+    "subclass": lambda t: issubclass(type(t), float),
+    "name": lambda t: type(t).__name__ == "float",
+    "table": lambda t: {float: True}.get(type(t), False),
+    "mapped": lambda t: set(map(type, [t])) == {float},
+    "class": lambda t: t.__class__ is float,
+    "match": matches,
+    "attribute": lambda t: not hasattr(t, "value") and not hasattr(t, "__index__"),
+}
+
+
+class Tester(Base):
+    async def main(self):
+        start = monotonic() if self.source in ("stored", "elapsed") else None
+        await asyncio.sleep(1)
+        if self.source == "fresh":
+            value = time.time()
+        elif self.source == "timer":
+            value = asyncio.get_running_loop().call_later(1, int).when()
+        else:
+            value = start if self.source == "stored" else monotonic() - start
+        self.log.append(TESTS[self.use](value))
+
+
+def tests_type(use, source="fresh"):
+    nodes = {"server": Tester(use=use, source=source)}
+    return Network(nodes, always=[is_never_true], harmless=["DATABASE"])
+
+
+class InOneFrame(Base):
+    async def main(self):
+        try:
+            Decimal(time.time())
+            self.log.append(type(time.time()) is float)
+        except TypeError:
+            pass
+
+
+def in_one_frame():
+    return Network({"server": InOneFrame()}, always=[is_never_true])
+
+
+class Unrelated(Base):
+    async def main(self):
+        while True:
+            self.last = time.time()
+            assert type(self.log) is list
+            for fail in (lambda: int("x"), lambda: {}[0], lambda: json.loads("")):
+                guarded(fail)
+            with suppress(RuntimeError):
+                raise RuntimeError
+            await asyncio.sleep(1)
+
+
+def unrelated():
+    return Network({"server": Unrelated()}, always=[is_never_true])
 
 
 # ---- old readings --------------------------------------------------------------------------------

@@ -1,0 +1,235 @@
+"""Notice when code tells a clock reading from a real number without calling any of its methods.
+
+There are two such ways: `type(t)`, and C code that tests the type and raises an error, which the
+program may catch. Both are watched from the moment that code outside asyncio has a reading.
+
+Python 3.12 reports calls and errors through `sys.monitoring`. Python 3.11 has only one trace
+function, so that of a debugger, coverage.py or `Recorder` gets its events passed on.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import re
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dis import opmap
+from functools import cache
+from json import JSONDecodeError
+from types import CodeType, FrameType, TracebackType
+from typing import Any
+
+from roamcheck.nodes.recording import ACTIVE, MONITORING, UNRESERVED_TOOLS
+
+from .readings import INDIFFERENT, Elapsed, Instant, Source, Timestamp, module_of
+
+STAND_INS = (Instant, Elapsed, Timestamp)
+NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")
+# C code raises these all the time, and not for the type of a number. Any other error may be.
+UNRELATED_ERRORS = (
+    *(StopIteration, StopAsyncIteration, GeneratorExit, LookupError, AttributeError, NameError),
+    *(OSError, EOFError, ImportError, UnicodeError, JSONDecodeError, ZeroDivisionError),
+    *(asyncio.CancelledError, asyncio.InvalidStateError),
+)
+UNRELATED_VALUES = re.compile(
+    r"invalid literal for int|could not convert string|values to unpack|not in (list|deque|tuple)"
+    r"|sub(string|section) not found"
+)
+# At these instructions, an error comes from a `raise` statement or from what the frame awaits.
+PASSING_ON = {
+    opmap.get(name)
+    for name in ("RAISE_VARARGS", "RERAISE", "SEND", "YIELD_VALUE", "RESUME", "RETURN_GENERATOR")
+}
+CALL_OF_ONE = bytes([opmap["CALL"], 1])
+Tracer = Callable[[FrameType, str, Any], Any]
+
+
+class Watched(threading.local):
+    step: ExitStack | None = None  # ends the watch, if this thread runs a step that may need one
+    clock: Source | None = None  # once the watch has begun
+
+
+WATCHED = Watched()
+
+
+@contextmanager
+def watchable() -> Iterator[None]:
+    """Run a step, in which `watch` may be called."""
+    with ExitStack() as WATCHED.step:
+        try:
+            yield
+        finally:
+            WATCHED.step = WATCHED.clock = None
+
+
+def watch(clock: Source) -> None:
+    """Until the step ends, tell the clock if code may have recognized one of its readings."""
+    if WATCHED.step is None or WATCHED.clock is not None:
+        return
+    WATCHED.clock = clock
+    if MONITORING is None:
+        WATCHED.step.enter_context(tracing(clock))
+    elif monitoring_tool() is None:
+        clock.need_plainer()
+
+
+def may_be_rejection(error: BaseException, traceback: TracebackType | None) -> bool:
+    """Return whether an error may say that some code did not accept a reading."""
+    if names_stand_in(error) or isinstance(error, TypeError):
+        return True
+    if isinstance(error, UNRELATED_ERRORS):
+        return False
+    if type(error) is ValueError and UNRELATED_VALUES.search(text_of(error)):
+        return False
+    if traceback is None:
+        return True
+    while traceback.tb_next is not None:
+        traceback = traceback.tb_next
+    frame = traceback.tb_frame
+    if module_of(frame).startswith(INDIFFERENT):
+        return False
+    # Cython adds frames that have never run.
+    is_python = traceback.tb_lasti > 0 and frame.f_code.co_filename[-4:] not in (".pyx", ".pxi")
+    return not (is_python and frame.f_code.co_code[traceback.tb_lasti] in PASSING_ON)
+
+
+def text_of(error: BaseException) -> str:
+    return " ".join(text for text in error.args if type(text) is str)
+
+
+def names_stand_in(error: BaseException) -> bool:
+    return NAMED.search(text_of(error)) is not None
+
+
+def may_call_type(code: CodeType) -> bool:
+    return "type" in code.co_names or "type" in code.co_varnames
+
+
+# ---- from Python 3.12 ----------------------------------------------------------------------------
+
+
+@cache
+def monitoring_tool() -> int | None:
+    for tool in UNRESERVED_TOOLS if MONITORING else ():
+        if MONITORING.get_tool(tool) is None:
+            MONITORING.use_tool_id(tool, "roamcheck clock")
+            MONITORING.register_callback(tool, MONITORING.events.CALL, on_call)
+            MONITORING.register_callback(tool, MONITORING.events.RAISE, on_raise)
+            # This stays on, since each change makes Python discard its specialized bytecode.
+            MONITORING.set_events(tool, MONITORING.events.RAISE)
+            return tool
+    return None
+
+
+def prepare(frame: FrameType) -> None:
+    """Ask for the calls of a frame's code, before it first runs."""
+    is_suspect = may_call_type(frame.f_code) and not module_of(frame).startswith(INDIFFERENT)
+    if is_suspect and (tool := monitoring_tool()) is not None:
+        MONITORING.set_local_events(tool, frame.f_code, MONITORING.events.CALL)
+
+
+def on_call(code: CodeType, offset: int, function: object, argument: object) -> None:
+    if function is type and WATCHED.clock is not None and issubclass(type(argument), STAND_INS):
+        WATCHED.clock.need_plainer()
+
+
+def on_raise(code: CodeType, offset: int, error: BaseException) -> None:
+    if WATCHED.clock is None or module_of(sys._getframe(1)).startswith(INDIFFERENT):
+        return
+    if may_be_rejection(error, error.__traceback__):
+        WATCHED.clock.need_plainer()
+
+
+# ---- Python 3.11 ---------------------------------------------------------------------------------
+
+
+class InterpreterFrame(ctypes.Structure):
+    """`_PyInterpreterFrame` of CPython 3.11. Its variables and its stack follow it in memory."""
+
+    _fields_ = (
+        ("pointers", ctypes.c_void_p * 8),
+        ("stacktop", ctypes.c_int),
+        ("flags", ctypes.c_char * 2),
+    )
+
+
+def is_calling_type(frame: FrameType) -> bool:
+    """Return whether a traced frame is about to call `type` with a reading.
+
+    No event of this version shows the call of a class, so this reads the frame's stack.
+    """
+    if not frame.f_code.co_code.startswith(CALL_OF_ONE, frame.f_lasti):
+        return False
+    word = ctypes.sizeof(ctypes.c_void_p)
+    # `f_frame` follows the object's header and `f_back`.
+    address = ctypes.c_size_t.from_address(id(frame) + object.__basicsize__ + word).value
+    size = InterpreterFrame.from_address(address).stacktop
+    top = address + ctypes.sizeof(InterpreterFrame) + (size - 1) * word
+    if ctypes.c_size_t.from_address(top - word).value != id(type):
+        return False
+    return issubclass(type(ctypes.py_object.from_address(top).value), STAND_INS)
+
+
+def frame_tracer(clock: Source, frame: FrameType, other: Tracer | None) -> Tracer:
+    """Return the trace function of one frame. `other` is the one that it would have had."""
+    had_lines = frame.f_trace_lines
+    had_opcodes = frame.f_trace_opcodes
+    frame.f_trace_lines = had_lines and other is not None
+    frame.f_trace_opcodes = had_opcodes or may_call_type(frame.f_code)
+
+    def trace(frame: FrameType, event: str, argument: Any) -> None:
+        nonlocal other
+        if event == "opcode":
+            if is_calling_type(frame):
+                clock.need_plainer()
+            if not had_opcodes:
+                return
+        elif event == "exception" and may_be_rejection(*argument[1:]):
+            clock.need_plainer()
+        if other is not None:
+            other = other(frame, event, argument) or other
+        if event == "return":  # a coroutine's frame outlives the step
+            frame.f_trace = other
+            frame.f_trace_lines = had_lines
+            frame.f_trace_opcodes = had_opcodes
+
+    return trace
+
+
+@contextmanager
+def tracing(clock: Source) -> Iterator[None]:
+    previous: Any = sys.gettrace()
+    recorder = ACTIVE.get()
+    is_native = previous is not None and recorder is not None and previous is recorder.native_tracer
+    other = recorder.trace_call if recorder is not None and is_native else previous
+
+    def trace_call(frame: FrameType, event: str, argument: Any) -> Tracer | None:
+        local: Tracer | None = None
+        if other is not None:
+            local = other(frame, event, argument)
+            if sys.gettrace() is not trace_call:  # coverage.py installs itself when it is called
+                sys.settrace(trace_call)
+        if module_of(frame).startswith(INDIFFERENT):
+            return local
+        return frame_tracer(clock, frame, local)
+
+    # The step may have begun already. The frames beyond it are those of the checker's caller.
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_code.co_qualname not in ("Program._step", "Program._construct"):
+        if not module_of(frame).startswith(INDIFFERENT):
+            local = other(frame, "call", None) if is_native else frame.f_trace
+            frame.f_trace = frame_tracer(clock, frame, local)
+        frame = frame.f_back
+    sys.settrace(trace_call)
+    try:
+        yield
+    finally:
+        if sys.gettrace() is not trace_call:  # a breakpoint or a stack overflow has ended the watch
+            clock.need_plainer()
+        elif is_native:
+            previous.install()
+        else:
+            sys.settrace(previous)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from .errors import RebuildModel
 
@@ -38,6 +38,7 @@ class Precision:
         self.limits = limits
         self.reasons = dict(reasons)
         self.tick: int | None = None  # of a timed model, in microseconds
+        self.number: Callable[[float], float] | None = None  # makes the readings of an audit
         # A need is not raised where it is found, since the user's code could catch it.
         self.needed: dict[str, int] = {}
         self.warnings: dict[str, str] = {}  # the first of each kind

@@ -13,12 +13,15 @@ from roamcheck.checker.live.programs import program_shape
 from roamcheck.checker.live.structure import Difference
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
+from roamcheck.nodes.programs.clock import Clock
 from roamcheck.nodes.programs.discarded import COPIES
 
 from .network_lockstep import NetworkLockstep
+from .real_floats import entries_of, tells_readings_apart
 from .report import Disagreement
 
 STEPS_PER_COLLECTION = 500  # until then, every copy of a program stays in memory
+STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with real floats
 
 
 class ProgramLockstep(NetworkLockstep):
@@ -29,13 +32,35 @@ class ProgramLockstep(NetworkLockstep):
         super().__init__(*arguments)
         # A program has thousands of parts, and the executions repeat its few histories.
         self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
+        self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
 
     def run(self, budget: int, max_length: int) -> Disagreement | None:
         for spent in range(0, budget, STEPS_PER_COLLECTION):
             found = self.run_confirmed(min(STEPS_PER_COLLECTION, budget - spent), max_length)
             if found is not None:
                 return found
+            with uncollected():
+                self.repeat_with_floats(min(STEPS_PER_COLLECTION, budget - spent))
         return None
+
+    def repeat_with_floats(self, budget: int) -> None:
+        """Raise NeedsPrecision if a program that has got stand-ins needs real floats.
+
+        Each program's longest history is run, and then others while the budget lasts.
+        """
+        left = budget // STEPS_PER_FLOAT_STEP
+        names = set()
+        pending = self.unrepeated
+        for key in sorted(pending, key=lambda key: -pending[key][1].length):
+            definition, history = pending[key]
+            if definition.name in names and history.length > left:
+                continue
+            names.add(definition.name)
+            left -= history.length
+            if tells_readings_apart(definition, history):
+                Clock(definition.name, definition.precision).need_plainer()
+                definition.precision.verify()
+        pending.clear()
 
     def run_confirmed(self, budget: int, max_length: int) -> Disagreement | None:
         """Return a disagreement only if the same executions show one again.
@@ -64,15 +89,16 @@ class ProgramLockstep(NetworkLockstep):
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
         if not live.kind._is_program:
             return super().compare_object(name, live, snapshot)
-        key = snapshot, live.live.definition.arguments, inputs_of(live.history)
+        definition = live.live.definition
+        inputs = inputs_of(live.history)
+        key = snapshot, definition.arguments, inputs
         if key not in self.compared:
+            if name in definition.precision.exposed:
+                self.unrepeated.pop((name, inputs[1:]), None)  # this history continues that one
+                self.unrepeated[name, inputs] = definition, live.history
             self.compared[key] = super().compare_object(name, live, snapshot)
         return self.compared[key]
 
 
-def inputs_of(history: InputLog | None) -> Hashable:
-    inputs = []
-    while history is not None:
-        inputs.append((call_key(history.call), history.script))
-        history = history.earlier
-    return tuple(inputs)
+def inputs_of(history: InputLog | None) -> tuple[Hashable, ...]:
+    return tuple((call_key(entry.call), entry.script) for entry in entries_of(history))

@@ -167,7 +167,7 @@ class Comparison:
 
     `ignore` names attributes to skip at any depth. With `has_order`, the order of dicts counts.
     With `has_sharing`, two references to one mutable object differ from two equal objects.
-    `shapes` tells how to take each class apart.
+    `shapes` tells how to take each class apart. Values of two classes differ, unless `are_alike`.
     """
 
     def __init__(
@@ -176,7 +176,9 @@ class Comparison:
         has_order: bool = True,
         has_sharing: bool = True,
         shapes: Callable[[Any], Shape] = shape_of,
+        are_alike: Callable[[Any, Any], bool] = lambda _, __: False,
     ) -> None:
+        self.are_alike = are_alike
         self.shapes = shapes
         self.ignore = ignore
         self.has_order = has_order
@@ -196,6 +198,8 @@ class Comparison:
             if kind is not type(right):
                 kind = plain_type(kind)
                 if kind is not plain_type(type(right)):
+                    if self.are_alike(left, right):
+                        continue
                     return describe(pair)
             if kind in ATOMS:
                 if left != right:
@@ -285,7 +289,13 @@ class Comparison:
 
     def matches(self, member: Any, candidates: Iterable[Any]) -> Iterator[int]:
         for position, candidate in enumerate(candidates):
-            trial = Comparison(self.ignore, self.has_order, has_sharing=False, shapes=self.shapes)
+            trial = Comparison(
+                self.ignore,
+                self.has_order,
+                has_sharing=False,
+                shapes=self.shapes,
+                are_alike=self.are_alike,
+            )
             trial.met = dict(self.met)  # a member may refer back to its owner
             if trial.difference("", member, candidate) is None:
                 yield position

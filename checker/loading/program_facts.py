@@ -41,6 +41,8 @@ class ProgramFacts:
         self.has_stream_server = any(
             name in names for name, each in built for names in each.stream_servers
         )
+        exposed = (name for name, each in built for names in each.exposed if name in names)
+        self.exposed = [*dict.fromkeys(exposed)]
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def lines(self) -> Iterator[str]:
@@ -55,6 +57,11 @@ class ProgramFacts:
             is_partial = any(each.tick for _, each in self.settings)
             where = f" in {', '.join(untimed)}" * is_partial
             yield f"no tick{where}: no time passes between timers"
+        if self.exposed:
+            yield (
+                f"clock readings in {', '.join(self.exposed)} stand in for floats: no property"
+                " tests their type, and no C code silently treats them differently"
+            )
         if self.has_stream_server:
             yield "no_exception ignores a start_server handler whose own client hangs up"
         for name, kind in self.by_history.items():
@@ -69,6 +76,7 @@ class ProgramFacts:
         return {
             "programs": {name: settings._asdict() for name, settings in self.settings},
             "compared_by_history": self.by_history,
+            "clock_stand_ins": self.exposed,
             "python": platform.python_version(),
             "libraries": self.libraries,
         }

@@ -53,6 +53,7 @@ class BuiltProgram(NamedTuple):
     packages: set[str]
     by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
     stream_servers: list[set[str]]  # likewise
+    exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
 
 
 # By the node's name. A heading needs them, and has only the network.
@@ -183,6 +184,10 @@ class ClassNodes:
                 stream_servers=[
                     *(earlier.stream_servers if earlier else ()),
                     self.table.stream_servers,
+                ],
+                exposed=[
+                    *(earlier.exposed if earlier and program._loop.clock.has_stand_ins else ()),
+                    self.precision.exposed,
                 ],
             )
         return state

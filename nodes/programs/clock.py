@@ -108,10 +108,12 @@ class Clock:
 
     def read(self, unit: int = SECOND) -> Any:
         """Return the time in seconds, or with a `unit` of 1 in nanoseconds."""
+        number = in_unit(self.now, unit)
+        if self.precision.number is not None:
+            return self.precision.number(number) if unit == SECOND else number
         if self.level < ABSOLUTE:
             return Instant(self, self.now, unit)
-        number = in_unit(self.now, unit)
-        return Timestamp(number) if unit == SECOND and self.level < PLAIN else number
+        return Timestamp(number) if unit == SECOND and self.has_stand_ins else number
 
     def read_for(self, frame: FrameType, unit: int = SECOND) -> Any:
         """Return the time to the code in this frame."""
@@ -124,9 +126,13 @@ class Clock:
                 self.warn_of_reading(frame)
         return self.read(unit)
 
+    @property
+    def has_stand_ins(self) -> bool:
+        return self.level < PLAIN
+
     def expose(self) -> None:
         """Prepare for code that may tell a reading from a real number."""
-        if self.level < PLAIN:
+        if self.has_stand_ins:
             self.is_exposed = True
             self.precision.exposed.add(self.name)
             watch(self)

@@ -218,7 +218,10 @@ def tracing(clock: Source) -> Iterator[None]:
 
     # The step may have begun already. The frames beyond it are those of the checker's caller.
     frame: FrameType | None = sys._getframe()
-    while frame is not None and frame.f_code.co_qualname not in ("Program._step", "Program._construct"):
+    while frame is not None and frame.f_code.co_qualname not in (
+        "Program._step",
+        "Program._construct",
+    ):
         if not module_of(frame).startswith(INDIFFERENT):
             local = other(frame, "call", None) if is_native else frame.f_trace
             frame.f_trace = frame_tracer(clock, frame, local)

@@ -410,25 +410,28 @@ class Timestamp(float, metaclass=StandIn):
     """
 
     __slots__ = ()
+    digits = 6
 
     @property  # type: ignore[misc]
     def __class__(self) -> type:
-        return Timestamp if module_of(caller()).startswith(CHECKER) else float
+        return type(self) if module_of(caller()).startswith(CHECKER) else float
 
     def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
         note_use_of_class()  # a float is pickled in another way
-        return Timestamp, (float(self),)
+        return type(self), (float(self),)
 
     def __add__(self, other: Any) -> Any:
-        return Timestamp(round(float(self) + other, 6)) if is_number(other) else NotImplemented
+        if not is_number(other):
+            return NotImplemented
+        return type(self)(round(float(self) + other, self.digits))
 
     def __sub__(self, other: Any) -> Any:
         if not is_number(other):
             return NotImplemented
-        difference = round(float(self) - float(other), 6)
-        return Timestamp(difference) if difference * SECOND > EARLIEST else difference
+        difference = round(float(self) - float(other), self.digits)
+        return type(self)(difference) if difference * SECOND > EARLIEST else difference
 
     def __rsub__(self, other: Any) -> Any:
-        return round(other - float(self), 6) if is_number(other) else NotImplemented
+        return round(other - float(self), self.digits) if is_number(other) else NotImplemented
 
     __radd__ = __add__

@@ -21,7 +21,7 @@ ABSOLUTE_USES = [
 ]
 TYPE_TESTS = [
     *("decimal", "unbound", "marshal", "sqlite", "pickle", "is", "in", "same", "subclass", "name"),
-    *("table", "mapped", "class", "match", "attribute"),
+    *("table", "mapped", "class", "match", "attribute", "fallback"),
 ]
 AGES = ["difference", "deadline", "cutoff", "remaining", "scaled", "min", "rounded"]
 pytestmark = pytest.mark.integration
@@ -85,6 +85,16 @@ def test_errors_and_type_tests_of_other_values_leave_the_time_relative():
     assert statuses(checked("unrelated", max_states=20)) == {"is_never_true": "holds"}
 
 
+def test_the_audit_compares_what_is_sent_with_real_floats():
+    assert statuses(checked("only_sent")) == {"has_seen_no_float": "violated"}
+
+
+def test_the_rounding_errors_of_real_floats_do_not_alarm_the_audit():
+    result = checked("rounded", max_states=20)
+    assert statuses(result) == {"is_never_true": "holds"}
+    assert "clock readings in server stand in for floats" in str(result)
+
+
 def test_dates_come_from_the_clock_only_during_a_check():
     assert statuses(checked("stamps_once", use="today")) == {"is_called": "holds"}
     assert datetime.now().timestamp() == pytest.approx(time.time(), abs=60)
@@ -140,7 +150,9 @@ def test_zero_and_infinity_do_not_make_the_absolute_time_count():
 
 
 def test_a_reading_can_go_to_a_monitor():
-    assert statuses(checked("notes")) == {"has_seen": "holds"}
+    result = checked("notes")
+    assert statuses(result) == {"has_seen": "holds"}
+    assert clock_limits(result.system.branch_limits)["clock of reporter: level"] == 2
 
 
 def test_a_trace_replays_with_what_the_search_learned_on_other_paths(tmp_path):

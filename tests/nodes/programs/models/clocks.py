@@ -159,6 +159,7 @@ TESTS = {
     "mapped": lambda t: set(map(type, [t])) == {float},
     "class": lambda t: t.__class__ is float,
     "match": matches,
+    "fallback": lambda t: json.dumps(t, default=lambda _: None) != "null",  # only the audit sees it
     "attribute": lambda t: not hasattr(t, "value") and not hasattr(t, "__index__"),
 }
 
@@ -192,6 +193,31 @@ class InOneFrame(Base):
 
 def in_one_frame():
     return Network({"server": InOneFrame()}, always=[is_never_true])
+
+
+class Sender(Base):
+    async def main(self):
+        self.note("monitor", TESTS["fallback"](time.time()))
+
+
+def has_seen_no_float(monitor):
+    return not monitor.seen
+
+
+def only_sent():
+    return Network({"sender": Sender(), "monitor": Monitor()}, always=[has_seen_no_float])
+
+
+class Rounded(Base):
+    async def main(self):
+        while True:
+            start = time.time()
+            await asyncio.sleep(0.1)
+            self.log = [time.time() - start < 0.1]
+
+
+def rounded():
+    return Network({"server": Rounded()}, always=[is_never_true])
 
 
 class Unrelated(Base):

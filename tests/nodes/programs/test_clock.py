@@ -48,13 +48,13 @@ def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
 
 @pytest.mark.parametrize("use", TYPE_TESTS)
 def test_code_cannot_tell_a_reading_from_a_float(use):
-    assert statuses(checked("tests_type", use=use)) == {"is_never_true": "violated"}
+    assert statuses(checked("tells_apart", use=use)) == {"is_never_true": "violated"}
 
 
 @pytest.mark.parametrize("source", ["stored", "elapsed", "timer"])
 @pytest.mark.parametrize("use", ["marshal", "is"])
 def test_code_cannot_tell_an_old_or_derived_reading_from_a_float(use, source):
-    assert statuses(checked("tests_type", use=use, source=source)) == {"is_never_true": "violated"}
+    assert statuses(checked("tells_apart", use=use, source=source)) == {"is_never_true": "violated"}
 
 
 def test_the_frame_that_first_reads_the_clock_is_watched():

@@ -122,7 +122,7 @@ def stamps_once(use, horizon=None, tick=None):
     return network(Once(use=use, horizon=horizon, tick=tick), at_last=[is_called])
 
 
-# ---- every way in which code can tell a reading from a float --------------------------------------
+# ---- every way in which code can tell a reading from a float -------------------------------------
 
 
 def matches(value):
@@ -177,7 +177,7 @@ class Tester(Base):
         self.log.append(TESTS[self.use](value))
 
 
-def tests_type(use, source="fresh"):
+def tells_apart(use, source="fresh"):
     nodes = {"server": Tester(use=use, source=source)}
     return Network(nodes, always=[is_never_true], harmless=["DATABASE"])
 

@@ -104,6 +104,11 @@ def names_stand_in(error: BaseException) -> bool:
     return NAMED.search(text_of(error)) is not None
 
 
+@cache
+def is_indifferent(module: object) -> bool:
+    return f"{module}.".startswith(INDIFFERENT)
+
+
 def may_call_type(code: CodeType) -> bool:
     return "type" in code.co_names or "type" in code.co_varnames
 
@@ -204,7 +209,7 @@ def tracing(clock: Source) -> Iterator[None]:
     previous: Any = sys.gettrace()
     recorder = ACTIVE.get()
     is_native = previous is not None and recorder is not None and previous is recorder.native_tracer
-    other = recorder.trace_call if recorder is not None and is_native else previous
+    other: Any = recorder.trace_call if recorder is not None and is_native else previous
 
     def trace_call(frame: FrameType, event: str, argument: Any) -> Tracer | None:
         local: Tracer | None = None
@@ -212,7 +217,7 @@ def tracing(clock: Source) -> Iterator[None]:
             local = other(frame, event, argument)
             if sys.gettrace() is not trace_call:  # coverage.py installs itself when it is called
                 sys.settrace(trace_call)
-        if module_of(frame).startswith(INDIFFERENT):
+        if is_indifferent(frame.f_globals.get("__name__")):
             return local
         return frame_tracer(clock, frame, local)
 

@@ -92,8 +92,8 @@ def may_be_rejection(error: BaseException, traceback: TracebackType | None) -> b
     if module_of(frame).startswith(INDIFFERENT):
         return False
     # Cython adds frames that have never run.
-    is_python = traceback.tb_lasti > 0 and frame.f_code.co_filename[-4:] not in (".pyx", ".pxi")
-    return not (is_python and frame.f_code.co_code[traceback.tb_lasti] in PASSING_ON)
+    has_run = traceback.tb_lasti > 0 and frame.f_code.co_filename[-4:] not in (".pyx", ".pxi")
+    return not (has_run and frame.f_code.co_code[traceback.tb_lasti] in PASSING_ON)
 
 
 def text_of(error: BaseException) -> str:

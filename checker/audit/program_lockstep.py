@@ -39,7 +39,7 @@ class ProgramLockstep(NetworkLockstep):
             found = self.run_confirmed(min(STEPS_PER_COLLECTION, budget - spent), max_length)
             if found is not None:
                 return found
-            with uncollected():
+            with COPIES.uncollected():
                 self.repeat_with_floats(min(STEPS_PER_COLLECTION, budget - spent))
         return None
 

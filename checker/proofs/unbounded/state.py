@@ -1,0 +1,134 @@
+"""The state of the abstract protocol, and the form of its steps."""
+
+# ruff: noqa: RUF009 (`variable` returns a dataclass field)
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, fields
+from itertools import product
+from typing import Any, Generic, TypeVar
+
+Node = str  # a broker, or one of the two other values of a next hop
+Pair = tuple[Node, Node]
+LOST: Node = "(lost)"
+SUBSCRIBER: Node = "(subscriber)"
+
+Key = TypeVar("Key")
+Value = TypeVar("Value")
+
+
+class Table(dict[Key, Value], Generic[Key, Value]):
+    """A total function. It never stores its default, so equal functions are equal dictionaries."""
+
+    __slots__ = ("default",)
+
+    def __init__(self, default: Value) -> None:
+        self.default = default
+
+    def __missing__(self, key: Key) -> Value:
+        return self.default
+
+    def __setitem__(self, key: Key, value: Value) -> None:
+        if value == self.default:
+            self.pop(key, None)
+        else:
+            super().__setitem__(key, value)
+
+    def copy(self) -> Table[Key, Value]:
+        table: Table[Key, Value] = Table(self.default)
+        table.update(self)
+        return table
+
+
+def variable(default: object, arity: int = 0) -> Any:
+    """Declare a variable of the state: a table over `arity` brokers, or a single value."""
+    return field(
+        default_factory=lambda: Table(default) if arity else default,
+        metadata={"default": default, "arity": arity},
+    )
+
+
+@dataclass
+class State:
+    """What the brokers and channels hold about one subscriber s and one event e.
+
+    A pair is a channel, as (sender, receiver). Messages are counted, so they may overtake each
+    other unless a guard forbids it.
+    """
+
+    brokers: Sequence[Node]
+    link: Table[Pair, bool] = variable(False, 2)
+    attached: Table[Node, bool] = variable(False, 1)  # s has a link to this broker
+    next_hop: Table[Node, Node] = variable(LOST, 1)  # P(s)
+    turns: Table[Pair, int] = variable(0, 2)  # TURN messages that list s
+    bmig_c: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in C
+    bmig_o: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in O
+    # The copies of e that are addressed to s:
+    pubs: Table[Pair, int] = variable(0, 2)  # between two brokers
+    queued: Table[Node, int] = variable(0, 1)  # in Q(s)
+    returned: Table[Node, int] = variable(0, 1)  # undelivered, and due back to this broker
+    last_hop: Table[Node, int] = variable(0, 1)  # on the way from this broker to s
+    received: int = variable(0)
+    is_published: bool = variable(False)  # the publisher's broker has matched e to s
+
+    def every(self, condition: Callable[..., object]) -> bool:
+        """Return whether `condition` holds for all brokers, one for each of its parameters."""
+        choices = product(self.brokers, repeat=condition.__code__.co_argcount)
+        return all(condition(*brokers) for brokers in choices)
+
+    def some(self, condition: Callable[..., object]) -> bool:
+        """Return whether `condition` holds for some brokers, one for each of its parameters."""
+        choices = product(self.brokers, repeat=condition.__code__.co_argcount)
+        return any(condition(*brokers) for brokers in choices)
+
+    def copy(self) -> State:
+        values = {
+            name: value.copy() if hasattr(value, "default") else value
+            for name, value in vars(self).items()
+        }
+        return type(self)(**values)
+
+    def key(self) -> tuple[object, ...]:
+        """Return a hashable value that identifies the state."""
+        return tuple(
+            frozenset(value.items()) if isinstance(value, Table) else value
+            for value in (getattr(self, name) for name in VARIABLES)
+        )
+
+
+VARIABLES = {declared.name: declared.metadata for declared in fields(State) if declared.metadata}
+
+
+def is_broker(hop: Node) -> bool:
+    return hop != LOST and hop != SUBSCRIBER
+
+
+@dataclass(frozen=True)
+class Step:
+    """A guard and an effect. Both take the state and `arity` brokers; the effect changes it."""
+
+    guard: Callable[..., object]
+    effect: Callable[..., None]
+    is_move: bool  # the environment takes it, so it need never happen
+
+    @property
+    def name(self) -> str:
+        return self.effect.__name__.replace("_", " ")
+
+    @property
+    def arity(self) -> int:
+        return self.effect.__code__.co_argcount - 1
+
+    def after(self, state: State, *brokers: Node) -> State:
+        """Return the successor of `state`. The guard must hold."""
+        successor = state.copy()
+        self.effect(successor, *brokers)
+        return successor
+
+
+def when(
+    guard: Callable[..., object], is_move: bool = False
+) -> Callable[[Callable[..., None]], Step]:
+    """Make a step of the decorated effect."""
+    return lambda effect: Step(guard, effect, is_move)

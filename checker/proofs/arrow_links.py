@@ -291,13 +291,12 @@ def induct(
             sent = "".join(
                 message_letter(send.message) for send in reaction.sends if send.to == case.y
             )
+            broker_conjunct = raised or violated_broker_conjunct(after)
             # The handler cannot see the far end or the channels, so one run serves them all.
             for link_state in case.link_states:
                 far, outgoing, incoming = link_state
-                conjunct = (
-                    raised
-                    or violated_broker_conjunct(after)
-                    or violated_link_conjunct(near, far, outgoing + sent, incoming)
+                conjunct = broker_conjunct or violated_link_conjunct(
+                    near, far, outgoing + sent, incoming
                 )
                 if conjunct is None:
                     continue

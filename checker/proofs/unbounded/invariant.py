@@ -19,6 +19,19 @@ def held(state: State, x: Node) -> int:
     return state.queued[x] + state.returned[x] + state.last_hop[x]
 
 
+def believes_up(state: State, x: Node, y: Node) -> bool:
+    return state.link[x, y] or state.half_open[x, y]
+
+
+def believes_attached(state: State, x: Node) -> bool:
+    return state.attached[x] or state.deserted[x]
+
+
+def has_number(state: State, x: Node) -> bool:
+    """Return whether x is a home broker, or will be once its MIG arrives."""
+    return state.attached[x] or state.next_hop[x] == SUBSCRIBER
+
+
 # ---- routing -------------------------------------------------------------------------------------
 
 
@@ -30,9 +43,23 @@ def turns_are_counted(state: State) -> bool:
     return state.every(lambda x, y: state.turns[x, y] >= 0)
 
 
+def only_failed_links_are_half_open(state: State) -> bool:
+    between_brokers = state.every(lambda x, y: not (state.link[x, y] and state.half_open[x, y]))
+    return between_brokers and state.every(lambda x: not (state.attached[x] and state.deserted[x]))
+
+
 def one_arrow_per_link(state: State) -> bool:
     return state.every(
-        lambda x, y: arrows(state, x, y) + arrows(state, y, x) == (1 if state.link[x, y] else 0)
+        lambda x, y: not state.link[x, y] or arrows(state, x, y) + arrows(state, y, x) == 1
+    )
+
+
+def arrows_need_links(state: State) -> bool:
+    return state.every(
+        lambda x, y: (
+            (state.link[x, y] or state.turns[x, y] + state.bmig_c[x, y] == 0)
+            and (believes_up(state, x, y) or state.next_hop[x] != y)
+        )
     )
 
 
@@ -46,8 +73,39 @@ def one_attachment(state: State) -> bool:
     return state.every(lambda x, y: x == y or not (state.attached[x] and state.attached[y]))
 
 
-def home_is_attached(state: State) -> bool:
-    return state.every(lambda x: state.attached[x] or state.next_hop[x] != SUBSCRIBER)
+def home_believes_attached(state: State) -> bool:
+    return state.every(lambda x: believes_attached(state, x) or state.next_hop[x] != SUBSCRIBER)
+
+
+def numbers_were_issued(state: State) -> bool:
+    newest = state.sequence_number
+    return (
+        newest >= 1
+        and state.every(lambda x, y: state.turn_number[x, y] <= newest)
+        and state.every(lambda x: state.arrival[x] <= newest)
+    )
+
+
+def attachment_has_newest_number(state: State) -> bool:
+    # So a home broker yields (line 3) only if s has left it.
+    number = state.arrival
+    return (
+        state.every(lambda u: not state.attached[u] or number[u] >= 1)
+        and state.every(lambda u, x: not state.attached[u] or number[x] <= number[u])
+        and state.every(
+            lambda u, x, y: not state.attached[u] or state.turn_number[x, y] <= number[u]
+        )
+    )
+
+
+def attachments_have_distinct_numbers(state: State) -> bool:
+    return state.every(
+        lambda x, y: (
+            x == y
+            or state.arrival[x] != state.arrival[y]
+            or not (has_number(state, x) and has_number(state, y))
+        )
+    )
 
 
 # ---- the event -----------------------------------------------------------------------------------
@@ -65,8 +123,12 @@ def copies_are_counted(state: State) -> bool:
 
 
 def copies_travel_on_links(state: State) -> bool:
-    between_brokers = state.every(lambda x, y: state.link[x, y] or state.pubs[x, y] == 0)
-    return between_brokers and state.every(lambda x: state.attached[x] or state.last_hop[x] == 0)
+    return state.every(
+        lambda x, y: (
+            (believes_up(state, x, y) or state.pubs[x, y] == 0)
+            and (believes_attached(state, x) or state.last_hop[x] == 0)
+        )
+    )
 
 
 def queued_only_without_route(state: State) -> bool:
@@ -94,10 +156,15 @@ def at_least_one_copy(state: State) -> bool:
 INVARIANT: tuple[Condition, ...] = (
     links_are_symmetric,
     turns_are_counted,
+    only_failed_links_are_half_open,
     one_arrow_per_link,
+    arrows_need_links,
     one_bmig_per_link,
     one_attachment,
-    home_is_attached,
+    home_believes_attached,
+    numbers_were_issued,
+    attachment_has_newest_number,
+    attachments_have_distinct_numbers,
     copies_are_counted,
     copies_travel_on_links,
     queued_only_without_route,

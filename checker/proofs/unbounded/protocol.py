@@ -1,7 +1,10 @@
 """The abstract protocol: MFTR for one subscriber s, whose filters all brokers have, and one event.
 
-Line tags refer to the listing in `spec/repaired/`. Filters, versions and attachment numbers are
-left out. Links open between any two brokers, so the graph need not be a tree.
+Line tags refer to the listing in `spec/repaired/`. Filters and their versions are left out. Links
+open between any two brokers, so the graph need not be a tree.
+
+A failure, its detection by each end, and the return of each undelivered event are separate steps.
+Taking them in a row gives the world in which both ends detect a failure together.
 
 This code also runs on symbolic values. It may branch, compare, add and subtract. It may not loop
 over brokers (use `every` and `some`), or apply `is`, `in` or a hash to a value of the state.
@@ -14,18 +17,26 @@ from .state import LOST, SUBSCRIBER, Node, State, is_broker, when
 # ---- procedures ----------------------------------------------------------------------------------
 
 
-def turn(state: State, i: Node, z: Node) -> None:  # l.1
-    """Broker i learns that s is reached through z, which is a neighbour or s itself."""
+def turn(state: State, i: Node, z: Node, t: int) -> None:  # l.1
+    """Broker i learns that s, attached with number t, is reached through z or is z."""
     y = state.next_hop[i]
     if y == z:  # l.2
         flush(state, i)
-    elif y == SUBSCRIBER:  # l.3
-        state.turns[i, z] += 1  # l.4
+    elif y == SUBSCRIBER and t <= state.arrival[i]:  # l.3
+        send_turn(state, i, z, state.arrival[i])  # l.4
     else:
         state.next_hop[i] = z  # l.5
-        if is_broker(y):
-            state.turns[i, y] += 1  # l.6
+        if y == SUBSCRIBER:
+            state.arrival[i] = 1
+        elif is_broker(y):
+            send_turn(state, i, y, t)  # l.6
         flush(state, i)  # l.7
+
+
+def send_turn(state: State, i: Node, z: Node, t: int) -> None:
+    if state.link[i, z]:  # otherwise it can never arrive
+        state.turns[i, z] += 1
+        state.turn_number[i, z] = t
 
 
 def flush(state: State, i: Node) -> None:  # l.8
@@ -44,16 +55,14 @@ def route(state: State, i: Node, copies: int) -> None:  # l.21
         state.pubs[i, y] += copies  # l.26
 
 
-def close(state: State, i: Node, z: Node) -> None:  # l.18
-    """Broker i loses its link to z. Of the messages that it sent, only events come back."""
+def cut(state: State, i: Node, z: Node) -> None:
+    """The channel from i to z fails. Its events wait until i notices; other messages are lost."""
     state.link[i, z] = False
+    state.half_open[i, z] = True
     state.turns[i, z] = 0
+    state.turn_number[i, z] = 1
     state.bmig_c[i, z] = False
     state.bmig_o[i, z] = False
-    state.returned[i] += state.pubs[i, z]
-    state.pubs[i, z] = 0
-    if state.next_hop[i] == z:  # l.19
-        state.next_hop[i] = LOST  # l.20
 
 
 def has_bmig(state: State, z: Node, i: Node) -> bool:
@@ -66,24 +75,26 @@ def has_bmig(state: State, z: Node, i: Node) -> bool:
 
 @when(lambda state, z, i: state.turns[z, i] > 0 and not has_bmig(state, z, i))
 def receive_turn(state: State, z: Node, i: Node) -> None:  # l.15
+    t = state.turn_number[z, i]
     state.turns[z, i] -= 1
-    turn(state, i, z)  # l.17
+    state.turn_number[z, i] = 1
+    turn(state, i, z, t)  # l.17
 
 
 @when(has_bmig)
 def receive_bmig(state: State, z: Node, i: Node) -> None:  # l.83
     if state.bmig_c[z, i]:  # l.85
-        turn(state, i, z)  # l.86
+        turn(state, i, z, 1)  # l.86
     state.bmig_c[z, i] = False
     state.bmig_o[z, i] = False
 
 
 @when(lambda state, i: state.attached[i] and state.next_hop[i] != SUBSCRIBER)
 def receive_mig(state: State, i: Node) -> None:  # l.33
-    turn(state, i, SUBSCRIBER)  # l.35
+    turn(state, i, SUBSCRIBER, state.arrival[i])  # l.35
 
 
-@when(lambda state, z, i: state.pubs[z, i] > 0 and not has_bmig(state, z, i))
+@when(lambda state, z, i: state.pubs[z, i] > 0 and state.link[z, i] and not has_bmig(state, z, i))
 def receive_pub(state: State, z: Node, i: Node) -> None:  # l.29
     state.pubs[z, i] -= 1
     route(state, i, 1)  # l.30
@@ -95,13 +106,41 @@ def take_back(state: State, i: Node) -> None:  # l.31
     route(state, i, 1)  # l.32
 
 
-@when(lambda state, i: state.last_hop[i] > 0)
+@when(lambda state, i: state.last_hop[i] > 0 and state.attached[i])
 def deliver(state: State, i: Node) -> None:
     state.last_hop[i] -= 1
     state.received += 1
 
 
+@when(lambda state, i, z: state.half_open[i, z])
+def notice_failure(state: State, i: Node, z: Node) -> None:  # l.18
+    state.half_open[i, z] = False
+    state.returned[i] += state.pubs[i, z]
+    state.pubs[i, z] = 0
+    if state.next_hop[i] == z:  # l.19
+        state.next_hop[i] = LOST  # l.20
+
+
+@when(lambda state, i: state.deserted[i])
+def notice_departure(state: State, i: Node) -> None:  # l.18
+    state.deserted[i] = False
+    state.returned[i] += state.last_hop[i]
+    state.last_hop[i] = 0
+    if state.next_hop[i] == SUBSCRIBER:  # l.19
+        state.next_hop[i] = LOST  # l.20
+        state.arrival[i] = 1
+
+
 # ---- moves of the environment --------------------------------------------------------------------
+
+
+def may_open(state: State, i: Node, z: Node) -> bool:
+    """Two brokers reconnect only after both have noticed that their previous link failed."""
+    return i != z and not (state.link[i, z] or state.half_open[i, z] or state.half_open[z, i])
+
+
+def may_attach(state: State, i: Node) -> bool:
+    return not state.deserted[i] and not state.some(lambda x: state.attached[x])
 
 
 @when(lambda state, i: not state.is_published, is_move=True)
@@ -110,7 +149,7 @@ def publish(state: State, i: Node) -> None:  # l.27
     route(state, i, 1)  # l.28
 
 
-@when(lambda state, i, z: i != z and not state.link[i, z], is_move=True)
+@when(may_open, is_move=True)
 def open_link(state: State, i: Node, z: Node) -> None:  # l.72
     state.link[i, z] = True
     state.link[z, i] = True
@@ -124,22 +163,28 @@ def open_link(state: State, i: Node, z: Node) -> None:  # l.72
 
 @when(lambda state, i, z: state.link[i, z], is_move=True)
 def fail_link(state: State, i: Node, z: Node) -> None:
-    close(state, i, z)
-    close(state, z, i)
+    cut(state, i, z)
+    cut(state, z, i)
 
 
-@when(lambda state, i: not state.some(lambda x: state.attached[x]), is_move=True)
+@when(may_attach, is_move=True)
 def attach(state: State, i: Node) -> None:
     state.attached[i] = True  # its MIG is in flight until i points at it
+    state.sequence_number += 1
+    state.arrival[i] = state.sequence_number
+
+
+@when(lambda state: True, is_move=True)
+def change_filters(state: State) -> None:
+    state.sequence_number += 1  # SUB and UNS are numbered too
 
 
 @when(lambda state, i: state.attached[i], is_move=True)
-def detach(state: State, i: Node) -> None:  # l.18
+def detach(state: State, i: Node) -> None:
     state.attached[i] = False
-    state.returned[i] += state.last_hop[i]
-    state.last_hop[i] = 0
-    if state.next_hop[i] == SUBSCRIBER:  # l.19
-        state.next_hop[i] = LOST  # l.20
+    state.deserted[i] = True
+    if state.next_hop[i] != SUBSCRIBER:
+        state.arrival[i] = 1  # the MIG is lost
 
 
 STEPS = (
@@ -149,9 +194,12 @@ STEPS = (
     receive_pub,
     take_back,
     deliver,
+    notice_failure,
+    notice_departure,
     publish,
     open_link,
     fail_link,
     attach,
+    change_filters,
     detach,
 )

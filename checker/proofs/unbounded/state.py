@@ -58,10 +58,15 @@ class State:
     """
 
     brokers: Sequence[Node]
-    link: Table[Pair, bool] = variable(False, 2)
+    link: Table[Pair, bool] = variable(False, 2)  # it is up, whatever its ends believe
+    half_open: Table[Pair, bool] = variable(False, 2)  # it failed, and the sender has yet to notice
     attached: Table[Node, bool] = variable(False, 1)  # s has a link to this broker
+    deserted: Table[Node, bool] = variable(False, 1)  # s left, and the broker has yet to notice
+    sequence_number: int = variable(1)  # of the last message that s sent
     next_hop: Table[Node, Node] = variable(LOST, 1)  # P(s)
+    arrival: Table[Node, int] = variable(1, 1)  # A(s), or the t of a MIG in flight
     turns: Table[Pair, int] = variable(0, 2)  # TURN messages that list s
+    turn_number: Table[Pair, int] = variable(1, 2)  # its t; the invariant allows only one TURN
     bmig_c: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in C
     bmig_o: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in O
     # The copies of e that are addressed to s:

@@ -1,0 +1,204 @@
+"""Once moves stop, the abstract protocol terminates on every finite forest, in any order of steps.
+
+Each item of pending work, such as a message in flight, has a rank: a tuple of natural numbers,
+compared lexicographically. Z3 shows that each step of the protocol removes an item, and that
+whatever it adds or raises ranks below that item. So the multiset of ranks decreases.
+
+Two facts are left to the reader. Finitely many brokers hold finitely many items. And finite
+multisets over a well-founded order have no infinite descending chain (Dershowitz and Manna).
+No fairness is assumed, so a failure may go unnoticed for as long as any other step is enabled.
+
+The forest is needed. A ring has as many links as brokers, and the subscriber's broker has no next
+hop over one, so by `one_arrow_per_link` some link always carries a TURN.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import z3
+
+from .invariant import INVARIANT
+from .obligations import Obligation, transitions
+from .protocol import STEPS, has_bmig
+from .state import SUBSCRIBER, Node, State, Step
+from .terms import (
+    NODE,
+    SymbolicTable,
+    arbitrary_state,
+    are_brokers,
+    formula,
+    in_state,
+    nodes,
+    paths,
+    to_number,
+    to_z3,
+)
+
+# ---- the forest ----------------------------------------------------------------------------------
+
+
+@dataclass(frozen=True)
+class Sides:
+    """A link from x to y cuts its tree in two. The brokers on y's side are *ahead* of it."""
+
+    is_ahead: Any  # by (x, y, broker)
+    size: Any  # by (x, y): how many brokers are ahead
+
+
+def is_forest(state: State, sides: Sides) -> bool:
+    """Say what the proof needs of `sides`. Having no cycle is not first-order, but implies this."""
+
+    def starts(x: Node, y: Node) -> bool:
+        if not state.link[x, y]:
+            return True
+        return sides.size[x, y] >= 0 and sides.is_ahead[x, y, y] and not sides.is_ahead[x, y, x]
+
+    def continues(x: Node, y: Node, z: Node, u: Node) -> bool:
+        if not (state.link[x, y] and state.link[y, z] and z != x):
+            return True
+        is_subset = sides.is_ahead[x, y, u] or not sides.is_ahead[y, z, u]
+        return is_subset and sides.size[y, z] < sides.size[x, y]
+
+    return state.every(starts) and state.every(continues)
+
+
+# ---- the measure ---------------------------------------------------------------------------------
+
+Rank = tuple[int, ...]
+
+
+@dataclass(frozen=True)
+class Work:
+    """A kind of pending work. Its items are at one broker, or on the channel between two."""
+
+    count: Callable[..., int]  # of the state and the place
+    rank: Callable[..., Rank] = lambda state, sides, *place: ()
+
+    @property
+    def arity(self) -> int:
+        return self.count.__code__.co_argcount - 1
+
+
+def turn_rank(state: State, sides: Sides, x: Node, y: Node) -> Rank:
+    """A TURN moves away from its sender, until a home broker sends it back with its own number.
+
+    Either that number is newer, or the TURN has met the only home broker with its number.
+    """
+    t = state.turn_number[x, y]
+    is_homeward = state.some(
+        lambda u: (
+            state.next_hop[u] == SUBSCRIBER and state.arrival[u] == t and sides.is_ahead[x, y, u]
+        )
+    )
+    return state.sequence_number - t, is_homeward, sides.size[x, y]
+
+
+def pub_rank(state: State, sides: Sides, x: Node, y: Node) -> Rank:
+    """A PUB goes back at most once, because no two brokers point at each other."""
+    if not state.link[x, y]:
+        return 0, 0, 0  # it waits until x notices
+    return 1, state.next_hop[y] == x, sides.size[x, y]
+
+
+# From the lowest kind to the highest. A step may change the kinds below the one it takes at will.
+WORK = (
+    Work(lambda state, x: state.last_hop[x]),
+    Work(lambda state, x, y: state.pubs[x, y], pub_rank),
+    Work(lambda state, x: state.returned[x]),
+    Work(lambda state, x, y: state.turns[x, y], turn_rank),
+    Work(has_bmig),
+    Work(lambda state, x: state.attached[x] and state.next_hop[x] != SUBSCRIBER),  # a MIG
+    Work(lambda state, x: state.deserted[x]),
+    Work(lambda state, x, y: state.half_open[x, y]),
+)
+
+
+# ---- obligations ---------------------------------------------------------------------------------
+
+
+def arbitrary_sides() -> Sides:
+    return Sides(
+        is_ahead=SymbolicTable(z3.Function("is_ahead", NODE, NODE, NODE, z3.BoolSort())),
+        size=SymbolicTable(z3.Function("size", NODE, NODE, z3.IntSort())),
+    )
+
+
+class Items:
+    """The items of one kind at one place in `arbitrary_state()`, as Z3 terms."""
+
+    def __init__(self, kind: int, brokers: Sequence[Node]) -> None:
+        work = WORK[kind]
+        place = brokers[: work.arity]
+        state = arbitrary_state()
+        outcomes = paths(
+            lambda: (work.count(state, *place), *work.rank(state, arbitrary_sides(), *place))
+        )
+        cases = [[z3.If(path, to_number(n), 0) for n in numbers] for path, numbers in outcomes]
+        self.kind = kind
+        self.count, *self.rank = (z3.Sum(column) for column in zip(*cases, strict=True))
+        # `in_state` leaves constants alone, so these keep their values from before a step.
+        self.old_count = z3.FreshInt()
+        self.old_rank = [z3.FreshInt() for _ in self.rank]
+
+    def remember(self) -> z3.BoolRef:
+        pairs = zip([self.old_count, *self.old_rank], [self.count, *self.rank], strict=True)
+        return z3.And([old == value for old, value in pairs])
+
+    def is_below_old(self, other: Items) -> z3.BoolRef:
+        if self.kind != other.kind:
+            return z3.BoolVal(self.kind < other.kind)
+        is_below = z3.BoolVal(False)
+        for part, old in reversed(list(zip(self.rank, other.old_rank, strict=True))):
+            is_below = z3.Or(part < old, z3.And(part == old, is_below))
+        return is_below
+
+    def has_not_grown(self) -> z3.BoolRef:
+        has_kept_rank = z3.And([a == b for a, b in zip(self.rank, self.old_rank, strict=True)])
+        has_not_risen = z3.Or(has_kept_rank, self.is_below_old(self))
+        return z3.Or(self.count == 0, z3.And(self.count <= self.old_count, has_not_risen))
+
+
+def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
+    """Say that one of `taken` was removed, and that it outranks all growth in `anywhere`."""
+    removals = [(items.count < items.old_count, items) for items in taken]
+    claims = [z3.Or([is_removed for is_removed, _ in removals])]
+    for items in anywhere:
+        is_outranked = [z3.And(is_removed, items.is_below_old(old)) for is_removed, old in removals]
+        claims.append(z3.Or(items.has_not_grown(), *is_outranked))
+    return z3.And(claims)
+
+
+def premises() -> list[z3.BoolRef]:
+    """Return what termination assumes of a state: the invariant, and a forest."""
+    state = arbitrary_state()
+    invariant = [formula(conjunct, state) for conjunct in INVARIANT]
+    return [*invariant, formula(is_forest, state, arbitrary_sides())]
+
+
+def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
+    """Yield that ranks are natural numbers, and that each step but a move lowers the measure."""
+    x, y = nodes("x", "y")
+    anywhere = [Items(kind, [x, y]) for kind in range(len(WORK))]
+    taken = [Items(kind, nodes("a", "b")) for kind in range(len(WORK))]
+    given = [*premises(), are_brokers(x, y)]
+    are_natural = [
+        z3.And(items.count >= 0, z3.Or(items.count == 0, z3.And([n >= 0 for n in items.rank])))
+        for items in anywhere
+    ]
+    yield Obligation("ranks are natural numbers", given, z3.And(are_natural))
+
+    given = [*given, *(items.remember() for items in (*taken, *anywhere))]
+    link = to_z3(arbitrary_state().link[x, y])
+    decreases = descent(taken, anywhere)
+    for step in steps:
+        if step.is_move:
+            continue
+        # The links must stay, or `Sides` would differ from one step to the next.
+        cases = [
+            z3.Implies(path, z3.And(in_state(link, after) == link, in_state(decreases, after)))
+            for path, after in transitions(step)
+        ]
+        yield Obligation(f"{step.name} lowers the measure", given, z3.And(cases))

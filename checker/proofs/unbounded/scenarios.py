@@ -1,0 +1,99 @@
+"""The scenarios on which the real handlers are compared with the abstract protocol.
+
+Whether a scenario is within the proof's assumptions depends on its description alone. So nothing
+that a variant does can take a state out of the comparison.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcheck.checker.explorer.enumeration import space
+from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
+from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
+from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
+from roamcheck.checker.pubsub.variants.variant import Variant
+from roamcheck.model.scenario import Scenario
+from roamcheck.spec.messages import SubscriberId
+from roamcheck.spec.readings import PRINTED, REPAIRED, Readings
+
+# Each scenario is searched under each of these, whatever its file says about them.
+WORLDS = (
+    ("ideal", {"notice": "together", "bounce": "atomic"}),
+    ("ideal", {"notice": "together", "bounce": "later"}),
+)
+QUICK = (
+    "broker-migration-publish",
+    "client-there-and-back",
+    "client-there-and-back-instant",
+    "child-above-parent",
+    "broker-moves-under-shared-filter",
+    "link-lost-and-found",
+    "crash-durable",
+    "free-cut-and-merge",
+    "figure-1b",
+    "figure-1b-settled",
+    "hunt-far-move",
+    "hunt-client-then-broker",
+)
+# Benchmarks for the compiled engine. They repeat the moves of peers-b with more clients.
+TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
+ENUMERATED = space.EnumerationBounds(
+    sizes=(space.ScenarioSize(brokers=3, moves=2),),
+    kinds=(space.CLIENT_MOVE, space.LINK_DOWN, space.MIGRATE, space.MERGE, space.DURABLE),
+    ordered=False,  # concurrent moves have the executions of every order
+)
+
+
+def quick_scenarios() -> Iterator[Scenario]:
+    """Yield scenarios that take seconds, and in which every relevant mutant fails."""
+    yield from map(load_scenario, QUICK)
+
+
+def all_scenarios() -> Iterator[Scenario]:
+    """Yield the bundled scenarios, and one for each isomorphism class within `ENUMERATED`."""
+    yield from map(load_scenario, bundled_scenarios())
+    for number, candidate in enumerate(enumerate_scenarios(ENUMERATED), 1):
+        yield space.to_scenario(candidate, f"enumerated-{number}")
+
+
+def configurations(
+    scenario: Scenario, readings: Readings, variant: Variant | None
+) -> Iterator[ScenarioConfig]:
+    """Yield the scenario in each world. A reading that is not as printed overrides the file's."""
+    chosen = readings.as_dict(REPAIRED, by_messages=scenario.overlay is not None)
+    changed = {name: value for name, value in chosen.items() if value != PRINTED.value(name)}
+    for world, assumptions in WORLDS:
+        yield make_config(
+            scenario,
+            protocol=variant or REPAIRED,
+            reading=changed,
+            world=world,
+            assumptions=assumptions,
+        )
+
+
+def known_subscribers(scenario: Scenario) -> list[SubscriberId]:
+    """Return the subscribers whose filters all brokers have at the start."""
+    if not scenario.settled or len(scenario.leaders) > 1:
+        return []
+    return [SubscriberId(s.name) for s in scenario.subscribers if s.at and s.filters]
+
+
+def why_skipped(config: ScenarioConfig) -> str | None:
+    """Return why the scenario is outside the assumptions or too large, or None."""
+    scenario = config.scenario
+    free = scenario.free
+    if not known_subscribers(scenario):
+        return "no subscriber is known to all brokers at the start"
+    if config.assume.radio != "reliable" or config.assume.in_flight != "returned":
+        return "messages can be lost"
+    if free.volatile_crashes or any(move.state == "volatile" for move in scenario.moves):
+        return "a crash erases a broker's state"
+    if scenario.overlay is not None:
+        if config.readings.old_link != "falls":
+            return "messages arrive over a closed link"
+        can_recover = free.link_changes or any(move.do == "link-up" for move in scenario.moves)
+        if can_recover and config.readings.short_break != "migrates":
+            return "a link can come back without a BMIG"
+    return "too large" if scenario.name in TOO_LARGE else None

@@ -12,6 +12,8 @@ _U32: TypeAlias = NDArray[np.uint32]
 _U64: TypeAlias = NDArray[np.uint64]
 _I32: TypeAlias = NDArray[np.int32]
 _I64: TypeAlias = NDArray[np.int64]
+_F64: TypeAlias = NDArray[np.float64]
+_Integers: TypeAlias = NDArray[np.integer[Any]]  # of the width that the kernel declares
 _Bytes: TypeAlias = NDArray[np.uint8] | NDArray[np.bool_]
 _Rows: TypeAlias = NDArray[np.unsignedinteger[Any]]  # of 16 or 32 bits
 
@@ -477,4 +479,31 @@ def select_edges_by_delta(
     changes: _U64,
     source: _U32,
     target: _U64,
+) -> int: ...
+
+# kernels/probability.pxi
+
+def attract(
+    first: _I64,
+    entering: _I64,
+    source: _Integers,
+    needed: _I64,
+    is_counted: _Bytes,
+    stack: _I64,
+    size: int,
+) -> None: ...
+def iterate_intervals(
+    first: _Integers,
+    delivered: _Integers,
+    lost: _Integers,
+    rate: _F64,
+    first_state: _I64,
+    is_entry: _Bytes,
+    lower: _F64,
+    upper: _F64,
+    maximize: bool,
+    tolerance: float,
+    first_scc: int,
+    end_scc: int,
+    patience: int,
 ) -> int: ...

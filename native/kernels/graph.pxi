@@ -47,7 +47,8 @@ def find_components(
 ):
     """Write each state's SCC id to `label` (initially -1) with iterative Tarjan's algorithm.
 
-    `next_edge` is a copy of `offsets`, and `scratch` has four rows of zeros. Both are overwritten.
+    `next_edge` is a copy of `offsets`, and `scratch` has four rows of zeros. Both are overwritten;
+    `next_edge` receives each state's position in postorder.
     """
     cdef i32[::1] preorder = scratch[0]
     cdef i32[::1] low = scratch[1]
@@ -56,6 +57,7 @@ def find_components(
     cdef i64 count = 0
     cdef i64 scc_count = 0
     cdef i64 stack_size = 0
+    cdef i64 finished = 0
     cdef i64 root, depth, v, w
     with nogil:
         for root in range(label.shape[0]):
@@ -77,6 +79,8 @@ def find_components(
                     elif label[w] < 0:
                         low[v] = min(low[v], preorder[w])
                     continue
+                next_edge[v] = finished
+                finished += 1
                 if low[v] == preorder[v]:
                     while label[v] < 0:
                         stack_size -= 1

@@ -1,0 +1,127 @@
+"""Interval iteration: apply the Bellman equations to a lower and an upper bound until they meet.
+
+Every result is rounded outwards, so the bounds are sound at any moment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import inf
+
+import numpy as np
+
+from roamcheck import native
+from roamcheck.checker.engines.compiled.arrays import I64, Mask
+
+from .mdp import Interval, Mdp
+
+# native/kernels/probability.pxi has the same constants.
+ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, and of applying this
+UNDERFLOW = 1e-300  # exceeds its absolute error where floats lose precision
+NEGLIGIBLE = 1e-280  # a width that counts as none; far enough above UNDERFLOW to be reached
+WIDEST = 1e-7  # the greatest relative width that an SCC takes over from its exits without trying
+
+
+class Bounds:
+    """Bounds on the optimal value of each state, in an MDP without end components.
+
+    SCC i has the states from `first_state[i]` up to `first_state[i + 1]`, and leads only to lower
+    ones. Only the states with `is_entry` are read from outside their SCC, and must become precise.
+    """
+
+    def __init__(
+        self, mdp: Mdp, first_state: I64, is_entry: Mask, rates: Sequence[float], maximize: bool
+    ) -> None:
+        self.mdp = mdp
+        self.first_state = first_state
+        self.is_entry = is_entry
+        self.maximize = maximize
+        self.rate = np.zeros(len(mdp.coin))  # by choice
+        is_tossed = mdp.delivered != mdp.lost
+        self.rate[is_tossed] = used = np.asarray(rates, float)[mdp.coin[is_tossed]]
+        if not ((used > 0) & (used < 1)).all():
+            raise ValueError(f"expected rates strictly between 0 and 1, found {rates}")
+        self.lower = np.zeros(mdp.states)
+        self.upper = np.ones(mdp.states)
+        # The relative width that an SCC may add for each of its states. Widths add up along a path.
+        self.tolerance = min(1e-13, WIDEST / mdp.states)
+
+    def interval(self, state: int) -> Interval:
+        return Interval(float(self.lower[state]), float(self.upper[state]))
+
+    def iterate(self, first_scc: int, end_scc: int, patience: int) -> int:
+        """Solve a range of SCCs. Return the first that converges too slowly, or else `end_scc`.
+
+        Too slowly means that `patience` sweeps do not halve its widest interval. With a patience of
+        0, each SCC gets one sweep.
+        """
+        if native.is_built():
+            from roamcheck.native.extension import iterate_intervals
+
+            return iterate_intervals(
+                self.mdp.first_choice,
+                self.mdp.delivered,
+                self.mdp.lost,
+                self.rate,
+                self.first_state,
+                self.is_entry,
+                self.lower,
+                self.upper,
+                self.maximize,
+                self.tolerance,
+                first_scc,
+                end_scc,
+                patience,
+            )
+        slow = (scc for scc in range(first_scc, end_scc) if not self._converges(scc, patience))
+        return next(slow, end_scc)
+
+    def states(self, scc: int) -> range:
+        return range(self.first_state[scc], self.first_state[scc + 1])
+
+    # The rest is the twin of the kernel `iterate_intervals`.
+
+    def _converges(self, scc: int, patience: int) -> bool:
+        states = self.states(scc)
+        if len(states) == 1:
+            self._sweep(states)
+            return True
+        inside = slice(states.start, states.stop)
+        lower, upper = self.lower[inside], self.upper[inside]
+        choices = slice(*self.mdp.first_choice[[states.start, states.stop]])
+        exits = np.concatenate([self.mdp.delivered[choices], self.mdp.lost[choices]])
+        exits = exits[exits < states.start]
+        low, high = self.lower[exits], self.upper[exits]
+        # Each value is an average of those of the exits, and no more precise than they are.
+        np.maximum(lower, low.min(), out=lower)
+        np.minimum(upper, high.max(), out=upper)
+        inherited = ((high - low - NEGLIGIBLE).clip(0) / high.clip(NEGLIGIBLE)).max()
+        wanted = min(inherited, WIDEST) + self.tolerance * len(states)
+        entries = np.flatnonzero(self.is_entry[inside])
+        before = inf
+        sweeps = 0
+        while True:
+            self._sweep(states)
+            widths = upper[entries] - lower[entries]
+            excess = (widths - wanted * upper[entries] - NEGLIGIBLE).max()
+            if excess <= 0 or patience == 0:
+                return True
+            if sweeps % patience == 0:
+                if excess > before / 2:
+                    return False
+                before = excess
+            sweeps += 1
+
+    def _sweep(self, states: range) -> None:
+        first, rate = self.mdp.first_choice.data, self.rate.data
+        delivered, lost = self.mdp.delivered.data, self.mdp.lost.data
+        lower, upper = self.lower.data, self.upper.data
+        best = max if self.maximize else min
+        for state in states:
+            lows, highs = [], []
+            for choice in range(first[state], first[state + 1]):
+                p, a, b = rate[choice], delivered[choice], lost[choice]
+                lows.append((1 - p) * lower[a] + p * lower[b])
+                highs.append((1 - p) * upper[a] + p * upper[b])
+            lower[state] = max(lower[state], best(lows) * (1 - ROUNDING) - UNDERFLOW)
+            upper[state] = min(upper[state], best(highs) * (1 + ROUNDING) + UNDERFLOW)

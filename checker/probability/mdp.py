@@ -1,0 +1,220 @@
+"""A Markov decision process (MDP) in arrays, and the analyses that ignore its probabilities."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from roamcheck import native
+from roamcheck.checker.engines.compiled.arrays import I64, Integers, Mask
+from roamcheck.checker.liveness.graph import cyclic_sccs
+
+# A search for a closed set gives up after so many states, and is retried with the next limit.
+SEARCH_LIMITS = (1, 8, 64, 512, 4096)
+
+
+class Interval(NamedTuple):
+    """Bounds on a probability."""
+
+    lower: float
+    upper: float
+
+
+@dataclass(frozen=True)
+class Mdp:
+    """In each state the scheduler picks a choice. One biased coin then picks the successor."""
+
+    first_choice: Integers  # by state, and one more: offsets into the arrays below
+    delivered: Integers  # by choice: the successor with probability 1 - rate
+    lost: Integers  # by choice: the successor with probability rate; `delivered` if none is lost
+    coin: Integers  # by choice: an index into the rates
+
+    @classmethod
+    def from_choices(
+        cls, states: int, source: Integers, delivered: Integers, lost: Integers, coin: Integers
+    ) -> Mdp:
+        """Build an MDP from choices in any order."""
+        order = np.argsort(source, kind="stable")
+        columns = (column[order].astype(np.int32) for column in (delivered, lost, coin))
+        return cls(_offsets(source, states), *columns)
+
+    @property
+    def states(self) -> int:
+        return len(self.first_choice) - 1
+
+    @cached_property
+    def source(self) -> Integers:
+        """By choice: the state that it belongs to."""
+        degree = np.diff(self.first_choice.astype(np.int64))
+        return np.repeat(np.arange(self.states, dtype=np.int32), degree)
+
+    def quotient(self, block: Integers, kept: Mask | Integers) -> Mdp:
+        """Return the MDP of the `kept` choices, with each state replaced by its `block`."""
+        source, delivered, lost = (block[c[kept]] for c in (self.source, self.delivered, self.lost))
+        return Mdp.from_choices(int(block.max()) + 1, source, delivered, lost, self.coin[kept])
+
+
+def sccs(mdp: Mdp) -> tuple[I64, I64]:
+    """Return each state's strongly connected component (SCC), and its rank within that.
+
+    SCCs are numbered as a depth-first search from states 0, 1, … completes them, so no choice leads
+    to a higher number. Within an SCC, most choices lead to a lower rank.
+    """
+    offsets = 2 * mdp.first_choice.astype(np.int64)
+    targets = np.column_stack([mdp.delivered, mdp.lost]).astype(np.int32).ravel()
+    label = np.full(mdp.states, -1, np.int64)
+    rank = offsets.copy()
+    if native.is_built():
+        from roamcheck.native.extension import find_components
+
+        find_components(offsets, rank, targets, label, np.zeros((4, mdp.states), np.int32))
+    else:
+        first, successors = offsets.tolist(), targets.tolist()
+        completed: list[list[int]] = []
+        cyclic_sccs(range(mdp.states), lambda s: successors[first[s] : first[s + 1]], completed)
+        order = [state for scc in completed for state in reversed(scc)]
+        label[order] = np.repeat(np.arange(len(completed)), [len(scc) for scc in completed])
+        rank[order] = np.arange(mdp.states)
+    return label, rank[:-1]
+
+
+def attractor(mdp: Mdp, goal: Mask, *, by_every_choice: bool) -> Mask:
+    """Return the states from which some scheduler, or every one, has a chance to reach `goal`."""
+    degree = np.diff(mdp.first_choice.astype(np.int64))
+    # By state: how many more of its choices must be seen to lead into the attractor.
+    needed = np.maximum(degree, 1) if by_every_choice else np.ones_like(degree)
+    needed[goal] = 0
+    first, entering = _entering(mdp)
+    arrays = (first, entering, mdp.source, needed, np.zeros(len(mdp.source), bool))
+    stack = np.zeros(mdp.states, np.int64)
+    size = int(goal.sum())
+    stack[:size] = np.flatnonzero(goal)
+    if native.is_built():
+        from roamcheck.native.extension import attract
+
+        attract(*arrays, stack, size)
+    else:
+        _attract(*(array.data for array in arrays), stack[:size].tolist())
+    return needed <= 0
+
+
+def _attract(
+    first: memoryview,
+    entering: memoryview,
+    source: memoryview,
+    needed: memoryview,
+    is_counted: memoryview,
+    stack: list[int],
+) -> None:
+    """The twin of the kernel `attract`."""
+    while stack:
+        state = stack.pop()
+        for choice in entering[first[state] : first[state + 1]]:
+            if not is_counted[choice]:
+                is_counted[choice] = True
+                needed[source[choice]] -= 1
+                if needed[source[choice]] == 0:
+                    stack.append(source[choice])
+
+
+def end_components(mdp: Mdp, allowed: Mask) -> tuple[I64, Mask]:
+    """Find the maximal sets of states that a scheduler can tour forever with `allowed` choices.
+
+    Return each state's component (0, 1, …, or -1 if it is in none), and by choice whether it is
+    allowed and certainly stays in its component.
+    """
+    label = np.full(mdp.states, -1, np.int64)
+    stays = np.zeros(len(mdp.source), bool)
+    # The part of the MDP that is still undecided, and what its states and choices were in `mdp`.
+    states = np.arange(mdp.states)
+    choices = np.flatnonzero(allowed)
+    part = mdp.quotient(states, choices) if len(choices) else mdp
+    rounds = 0
+    while len(choices):
+        scc, _ = sccs(part)
+        own = scc[part.source]
+        kept = (scc[part.delivered] == own) & (scc[part.lost] == own)
+        # An SCC may fall apart if it loses a choice that could also have stayed inside.
+        is_cut = ~kept & ((scc[part.delivered] == own) | (scc[part.lost] == own))
+        is_undecided = np.zeros(part.states, bool)
+        is_undecided[own[is_cut]] = True
+        is_final = kept & ~is_undecided[own]
+        stays[choices[is_final]] = True
+        label[states[part.source[is_final]]] = label.max() + 1 + own[is_final]
+        kept &= ~is_final
+        rounds += 1
+        if rounds > 3 and kept.any():  # most models are done before
+            _cut_off_closed_sets(part, kept, np.unique(part.source[is_cut]).tolist())
+        remains = is_undecided[scc]
+        states = states[remains]
+        choices = choices[kept]
+        if len(choices):
+            part = part.quotient(np.cumsum(remains) - 1, kept)
+    is_member = label >= 0
+    label[is_member] = np.unique(label[is_member], return_inverse=True)[1]
+    return label, stays
+
+
+def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
+    """Remove from `kept` choices that enter a small set of states which no kept choice leaves.
+
+    Such a choice is in no end component. Without this, a random walk would need one search for SCCs
+    per position. A new closed set contains a state that has lost a choice, so the searches start
+    from those. They stop when their failures have cost about as much as a search for SCCs.
+    """
+    first_entering, entering = (array.data for array in _entering(mdp))
+    first, source, is_kept = mdp.first_choice.data, mdp.source.data, kept.data
+    delivered, lost = mdp.delivered.data, mdp.lost.data
+
+    def closure(start: int, limit: int) -> set[int] | None:
+        found = {start}
+        queue = [start]
+        for state in queue:
+            for choice in range(first[state], first[state + 1]):
+                if is_kept[choice]:
+                    for target in (delivered[choice], lost[choice]):
+                        if target not in found:
+                            found.add(target)
+                            queue.append(target)
+            if len(queue) > limit:
+                return None
+        return found
+
+    waiting: list[list[int]] = [changed, *([] for _ in SEARCH_LIMITS)]  # by limit
+    is_closed = bytearray(mdp.states)
+    allowance = mdp.states
+    level = 0
+    while level < len(SEARCH_LIMITS) and allowance > 0:
+        if not waiting[level]:
+            level += 1
+        elif is_closed[start := waiting[level].pop()]:
+            continue
+        elif (closed := closure(start, SEARCH_LIMITS[level])) is None:
+            waiting[level + 1].append(start)
+            allowance -= SEARCH_LIMITS[level]
+        else:
+            allowance += 16 * len(closed)
+            level = 0
+            for state in closed:
+                is_closed[state] = True
+                for choice in entering[first_entering[state] : first_entering[state + 1]]:
+                    if is_kept[choice] and source[choice] not in closed:
+                        is_kept[choice] = False
+                        waiting[0].append(source[choice])
+
+
+def _entering(mdp: Mdp) -> tuple[I64, I64]:
+    """Return the choices that may lead to each state: offsets by state, and the choices."""
+    tossed = np.flatnonzero(mdp.lost != mdp.delivered)
+    choices = np.concatenate([np.arange(len(mdp.delivered)), tossed])
+    targets = np.concatenate([mdp.delivered, mdp.lost[tossed]]).astype(np.int64)
+    # Sorting the pairs as single numbers is several times faster than `argsort`.
+    return _offsets(targets, mdp.states), np.sort(targets << 32 | choices) & 0xFFFFFFFF
+
+
+def _offsets(states: Integers, count: int) -> I64:
+    """Return where each of `count` states would start in the sorted `states`, and their end."""
+    return np.concatenate([[0], np.cumsum(np.bincount(states, minlength=count))])

@@ -1,0 +1,120 @@
+"""Sound bounds on the greatest probability of reaching a goal, and the least of missing it.
+
+Graph analysis finds the states whose probability is exactly 0 or 1, and merges each maximal end
+component into one state. No scheduler can then stay among the other states forever, so the Bellman
+equations have one solution, which can be approached from both sides.
+
+The SCCs are solved successors first, by interval iteration (`iteration.py`). That takes about 1/p
+sweeps if a cycle is left with probability p, so a slow SCC goes to `policy_iteration.py`. If that
+gives up too, the interval stays wider. A small probability is never computed as 1 minus a large
+one: missing the goal is solved as a problem of its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.arrays import Mask
+
+from .iteration import Bounds
+from .mdp import Interval, Mdp, attractor, end_components, sccs
+from .policy_iteration import solve_scc
+
+# The first states of a reduced MDP. The first two have no choices.
+MISS, HIT, START = range(3)
+
+# How many sweeps may pass without halving an SCC's intervals: before policy iteration is tried,
+# which costs hundreds of sweeps, and after it has failed.
+PATIENCE = 24
+LAST_PATIENCE = 4096
+
+
+class SolveInterrupted(KeyboardInterrupt):
+    """Ctrl-C during a solve. `interval` is sound, but may be wide."""
+
+    def __init__(self, interval: Interval) -> None:
+        super().__init__()
+        self.interval = interval
+
+
+class Reachability:
+    """The chance to reach `goal` from `initial`, for schedulers that make only `allowed` choices.
+
+    A state without such a choice misses the goal. The graph is analysed once, for all rates.
+    """
+
+    def __init__(self, mdp: Mdp, initial: int, goal: Mask, allowed: Mask) -> None:
+        mdp = mdp.quotient(np.arange(mdp.states), allowed & ~goal[mdp.source])
+        may_hit = attractor(mdp, goal, by_every_choice=False)
+        self._initial = HIT if goal[initial] else MISS
+        if goal[initial] or not may_hit[initial]:
+            return
+
+        is_open = may_hit[mdp.source]
+        component, stays = end_components(mdp, is_open)
+        block = START + np.where(component < 0, np.arange(mdp.states), mdp.states + component)
+        block[~may_hit] = MISS
+        block[goal] = HIT
+        mdp = mdp.quotient(block, is_open & ~stays)
+        initial = block[initial]
+
+        # Without end components, a scheduler that can avoid MISS is certain to reach HIT.
+        may_miss = attractor(mdp, np.arange(mdp.states) == MISS, by_every_choice=True)
+        if not may_miss[initial]:
+            self._initial = HIT
+            return
+        block = np.where(may_miss, START + np.cumsum(may_miss), HIT)
+        block[[MISS, initial]] = MISS, START
+        self._sort(_without_self_loops(mdp.quotient(block, may_miss[mdp.source])))
+
+    def _sort(self, mdp: Mdp) -> None:
+        """Keep the states that START reaches, and number them SCC by SCC, successors first."""
+        scc, rank = sccs(mdp)
+        is_reached = scc <= scc[START]
+        order = np.flatnonzero(is_reached)
+        order = order[np.argsort(scc[order] * mdp.states + rank[order])]
+        position = np.zeros(mdp.states, np.int64)
+        position[order] = np.arange(len(order))
+        self._mdp = mdp = mdp.quotient(position, is_reached[mdp.source])
+        self._initial = int(position[START])
+        scc = scc[order]
+        self._first_state = np.searchsorted(scc, np.arange(scc[-1] + 2))
+        self._is_entry = np.arange(mdp.states) == self._initial
+        for target in (mdp.delivered, mdp.lost):
+            self._is_entry[target[scc[target] != scc[mdp.source]]] = True
+
+    def greatest_hit(self, rates: Sequence[float]) -> Interval:
+        """Bound the greatest probability of reaching the goal. Only an exact 0 or 1 has width 0."""
+        return self._solve(rates, maximize=True)
+
+    def least_miss(self, rates: Sequence[float]) -> Interval:
+        """Bound 1 minus `greatest_hit`, with a relative precision of its own."""
+        return self._solve(rates, maximize=False)
+
+    def _solve(self, rates: Sequence[float], *, maximize: bool) -> Interval:
+        counted = HIT if maximize else MISS
+        if self._initial in (MISS, HIT):
+            return Interval(float(self._initial == counted), float(self._initial == counted))
+        bounds = Bounds(self._mdp, self._first_state, self._is_entry, rates, maximize)
+        bounds.lower[counted] = 1
+        bounds.upper[MISS + HIT - counted] = 0
+        scc = START  # MISS and HIT are SCCs of their own
+        end = len(self._first_state) - 1
+        try:
+            while (scc := bounds.iterate(scc, end, PATIENCE)) < end:
+                if not solve_scc(bounds, scc):
+                    bounds.iterate(scc, scc + 1, LAST_PATIENCE)
+                scc += 1
+        except KeyboardInterrupt:
+            bounds.iterate(scc, end, 0)  # carries what is known to the initial state
+            raise SolveInterrupted(bounds.interval(self._initial)) from None
+        return bounds.interval(self._initial)
+
+
+def _without_self_loops(mdp: Mdp) -> Mdp:
+    """Repeat each choice until it leaves its state, which makes its other outcome certain."""
+    delivered = np.where(mdp.delivered == mdp.source, mdp.lost, mdp.delivered)
+    lost = np.where(mdp.lost == mdp.source, mdp.delivered, mdp.lost)
+    return Mdp(mdp.first_choice, delivered, lost, mdp.coin)

@@ -20,7 +20,7 @@ from roamcheck.model.compiler.layout import SlotName
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec import messages
-from roamcheck.spec.messages import BmigOnce, Mig, Pub, PubFor, SubscriberId, Turn
+from roamcheck.spec.messages import BmigOnce, Filters, Mig, Pub, PubFor, SubscriberId, Turn
 from roamcheck.spec.repaired.state import ArrowBroker
 
 from . import protocol
@@ -31,7 +31,12 @@ COPIES = frozenset({"pubs", "queued", "returned", "last_hop", "received"})
 # By variable, its meaning for users. The numbered fields are its brokers.
 MEANINGS = {
     "link": "{0} has a link to {1}",
+    "half_open": "{0} has yet to notice that its link to {1} failed",
     "attached": "{s} is attached to {0}",
+    "deserted": "{0} has yet to notice that {s} left",
+    "sequence_number": "sequence number of {s}",
+    "arrival": "number with which {s} attached to {0}",
+    "turn_number": "number in the TURN for {s} from {0} to {1}",
     "next_hop": "next hop of {0} for {s}",
     "turns": "TURNs for {s} from {0} to {1}",
     "bmig_c": "a BMIG from {0} to {1} lists {s} in C",
@@ -46,7 +51,7 @@ MEANINGS = {
 
 
 class Fact(NamedTuple):
-    """A slot's contribution to an abstract variable. Numbers from several facts are added."""
+    """A slot's contribution to an abstract variable. Counts and truth values are added up."""
 
     variable: str
     key: Any  # a broker, a pair of brokers, or None if the variable is no table
@@ -64,19 +69,32 @@ class Call(NamedTuple):
         return f"{self.step.name}({', '.join(self.brokers)})"
 
 
+# The subscriber sends SUB or UNS only while it is attached, and only for filters that differ.
+CHANGE_FILTERS = Call(protocol.change_filters, (), is_optional=True)
+
+
 def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
     """Add up the facts of all slots."""
     state = State(brokers)
     for variable, key, value in facts:
         if key is None:
             setattr(state, variable, value)
-        elif isinstance(value, str):
+        elif VARIABLES[variable]["default"]:
             getattr(state, variable)[key] = value
         else:
             getattr(state, variable)[key] += value
         # An event that is not owed, such as the subscriber's own, must not be lost either.
         if variable in COPIES:
             state.is_published = True
+    # A real channel keeps its messages until the sender notices a failure, but none can arrive.
+    tables: list[dict[Any, Any]] = [state.turns, state.turn_number, state.bmig_c, state.bmig_o]
+    for table in tables:
+        for channel in [channel for channel in table if state.half_open[channel]]:
+            del table[channel]
+    # Nor can a MIG to a broker that has crashed.
+    for i in [*state.arrival]:
+        if not state.attached[i] and state.next_hop[i] != SUBSCRIBER:
+            del state.arrival[i]
     return state
 
 
@@ -102,6 +120,7 @@ class View:
                 found = (
                     Fact("received", None, value.received.count(self.event)),
                     Fact("is_published", None, self.event in value.owed),
+                    Fact("sequence_number", None, value.sent),
                 )
             case str() if slot in brokers:
                 found = self.broker_facts(slot, value)
@@ -109,15 +128,24 @@ class View:
                 found = (fact for message in value for fact in self.message_facts(z, i, message))
             case (i, self.subscriber):
                 found = [Fact("last_hop", i, self.copies(self.subscriber, value))]
+            case (self.subscriber, i):
+                found = [Fact("arrival", i, m.t) for m in value if isinstance(m, Mig)]
+            # These flag a failure that i has not noticed. They cancel i's own fact about the link.
+            case ("fallen", i, z) if value and i in brokers and z in brokers:
+                found = [Fact("half_open", (i, z)), Fact("link", (i, z), -1)]
+            case ("fallen", i, self.subscriber) if value:
+                found = [Fact("deserted", i), Fact("attached", i, -1)]
             case ("back", i, z):
                 found = [Fact("returned", i, self.copies(z, value))]
-        return tuple(fact for fact in found if fact.value)
+        return tuple(fact for fact in found if fact.value != VARIABLES[fact.variable]["default"])
 
     def broker_facts(self, i: Node, broker: ArrowBroker) -> Iterator[Fact]:
         s = self.subscriber
         yield from (Fact("link", (i, z)) for z in broker.neighbours)
         yield Fact("attached", i, s in broker.subscribers)
         yield Fact("queued", i, broker.queue(s).count(self.event))
+        yield Fact("last_hop", i, self.copies(s, broker.in_flight_to(s)))  # on an instant link
+        yield Fact("arrival", i, broker.arrival(s))
         hop = broker.direction(s)
         if hop not in (None, messages.LOST):
             yield Fact("next_hop", i, SUBSCRIBER if hop == s else hop)
@@ -127,6 +155,9 @@ class View:
         match message:
             case Turn(turned):
                 yield Fact("turns", (z, i), self.mentions(turned))
+                yield from (
+                    Fact("turn_number", (z, i), t) for s, t in turned if s == self.subscriber
+                )
             case BmigOnce(children, others):
                 yield Fact("bmig_c", (z, i), self.mentions(children))
                 yield Fact("bmig_o", (z, i), self.mentions(others))
@@ -156,8 +187,13 @@ class View:
         arguments = dict(step.arguments)
         failed = [pair for pair in before.links if pair not in after.links]
         calls = [Call(protocol.fail_link, pair) for pair in failed]
+        # The world decides which ends notice a failure, and take events back, in the same step.
+        for u, v in failed:
+            calls += [
+                Call(protocol.notice_failure, end, is_optional=True) for end in ((u, v), (v, u))
+            ]
         calls += self.action_calls(step.action, arguments, message)
-        if failed or step.action in ("detach", "crash"):
+        if failed or step.action in ("detach", "crash", "notice"):
             calls += self.at_any_broker(protocol.take_back)
         for u, v in after.links:
             if not before.is_up(u, v):
@@ -165,6 +201,8 @@ class View:
                 calls.append(Call(protocol.open_link, joiner_first))
         if self.world.instant:
             calls += self.at_any_broker(protocol.deliver)
+        if self.world.instant or isinstance(message, Filters):
+            calls += [CHANGE_FILTERS] * len(self.world.scenario.filters)
         return tuple(calls)
 
     def action_calls(self, action: str, arguments: dict[str, str], message: object) -> list[Call]:
@@ -180,9 +218,17 @@ class View:
                 steps = [protocol.attach, protocol.receive_mig]
                 return [Call(step, (arguments["to"],)) for step in steps[: 1 + self.world.instant]]
             case "detach" if is_about_subscriber:
-                return self.at_any_broker(protocol.detach)
+                leaving = self.at_any_broker(protocol.detach)
+                return leaving + self.at_any_broker(protocol.notice_departure)
             case "crash":
-                return [Call(protocol.detach, (arguments["broker"],), is_optional=True)]
+                steps = [protocol.detach, protocol.notice_departure]
+                return [Call(step, (arguments["broker"],), is_optional=True) for step in steps]
+            case "notice" if "broker" in arguments and arguments["to"] == self.subscriber:
+                return [Call(protocol.notice_departure, (arguments["broker"],))]
+            case "notice" if "broker" in arguments and arguments["to"] in self.world.broker:
+                return [Call(protocol.notice_failure, (arguments["broker"], arguments["to"]))]
+            case "subscribe" | "unsubscribe" if is_about_subscriber:
+                return [CHANGE_FILTERS]
             case "publish" if self.world.instant and arguments["event"] == self.event:
                 return self.at_any_broker(protocol.publish)
         return []

@@ -17,11 +17,6 @@ from roamcheck.model.scenario import Scenario
 from roamcheck.spec.messages import SubscriberId
 from roamcheck.spec.readings import PRINTED, REPAIRED, Readings
 
-# Each scenario is searched under each of these, whatever its file says about them.
-WORLDS = (
-    ("ideal", {"notice": "together", "bounce": "atomic"}),
-    ("ideal", {"notice": "together", "bounce": "later"}),
-)
 QUICK = (
     "broker-migration-publish",
     "client-there-and-back",
@@ -34,7 +29,8 @@ QUICK = (
     "figure-1b",
     "figure-1b-settled",
     "hunt-far-move",
-    "hunt-client-then-broker",
+    "filters-change-twice",
+    "gives-up-while-away",
 )
 # Benchmarks for the compiled engine. They repeat the moves of peers-b with more clients.
 TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
@@ -63,14 +59,8 @@ def configurations(
     """Yield the scenario in each world. A reading that is not as printed overrides the file's."""
     chosen = readings.as_dict(REPAIRED, by_messages=scenario.overlay is not None)
     changed = {name: value for name, value in chosen.items() if value != PRINTED.value(name)}
-    for world, assumptions in WORLDS:
-        yield make_config(
-            scenario,
-            protocol=variant or REPAIRED,
-            reading=changed,
-            world=world,
-            assumptions=assumptions,
-        )
+    for world in ("ideal", "real"):
+        yield make_config(scenario, protocol=variant or REPAIRED, reading=changed, world=world)
 
 
 def known_subscribers(scenario: Scenario) -> list[SubscriberId]:

@@ -25,6 +25,7 @@ from roamcheck import (
 )
 
 PHASES = 3
+LOSS_RATES = (0.5, 0.25, 0.1, 0.01, 1e-6)
 DURATIONS = (1, 2, 2, 3, (0, 1), (1, 2), (2, 3), 1.5)
 FEATURES = ("dial", "reset", "later", "choice", "self", "actions", "durable", "endless")
 
@@ -130,6 +131,33 @@ class ReturningAutomaton(Automaton):
         return self.react("returned", other, message)
 
 
+@dataclass(frozen=True)
+class Relay(Automaton):
+    """Passes messages on, and retries, until its last phase. So it can cycle in few states."""
+
+    def possible_sends(self, event):
+        if event[0] == "start":
+            return [[(to, m) for m in messages] for to in self.peers for messages in ("x", "xy")]
+        if event[0] == "act":
+            return [[]]
+        return [[], *([(to, m)] for to in self.peers for m in "xy")]
+
+    def react(self, *event):
+        after, sends = super().react(*event)
+        if event[0] == "start":
+            return self, sends if self.me == "a" else []
+        return (self, []) if self.phase == PHASES - 1 else (after, sends)
+
+    def timers(self):
+        is_waiting = "timers" in self.features and self.phase < PHASES - 1 and self.me == "a"
+        return {self.peers[0]: 3} if is_waiting else {}
+
+
+@dataclass(frozen=True)
+class ReturningRelay(Relay, ReturningAutomaton):
+    pass
+
+
 class Mutable(Node):
     """The class node that behaves like an automaton. With resets, it uses `set_timer`."""
 
@@ -205,10 +233,11 @@ class ReturningListing(ReturningMutable, Listing):
 
 
 def with_class_nodes(network):
-    classes = {Automaton: Listing, ReturningAutomaton: ReturningListing}
+    classes = {False: Listing, True: ReturningListing}
     if "reset" in network.nodes["a"].features:
-        classes = {Automaton: Mutable, ReturningAutomaton: ReturningMutable}
-    return replace(network, nodes={n: classes[type(a)](a) for n, a in network.nodes.items()})
+        classes = {False: Mutable, True: ReturningMutable}
+    nodes = {n: classes[isinstance(a, ReturningAutomaton)](a) for n, a in network.nodes.items()}
+    return replace(network, nodes=nodes)
 
 
 def local_state(node):
@@ -341,3 +370,42 @@ def parallel_network(seed):
         **random.choice(faults),
         **properties(),
     )
+
+
+def lossy_network(seed):
+    """Return a small random network on the default transport, and its rates of loss."""
+    random = Random(f"loss {seed}")
+    names = random.choice(("ab", "ab", "ab", "abc"))
+    chances = {"timers": 0.8, "endless": 0.7, "choice": 0.4, "durable": 0.5}
+    chances |= dict.fromkeys(("later", "reset", "actions"), 0.1)
+    classes = (Relay, Relay, ReturningRelay)
+    if random.random() < 0.25:
+        classes = (Automaton, ReturningAutomaton)
+        chances |= {"timers": 0.3, "endless": 0.1, "self": 0.3, "dial": 0.2}
+    features = tuple(name for name, chance in chances.items() if random.random() < chance)
+    nodes = {}
+    for name in names:
+        peers = names.replace(name, "")
+        fuel = random.choice((1, 2))
+        nodes[name] = random.choice(classes)(seed, name, peers, peers, features, fuel=fuel)
+    optional = {
+        "order": ("any",),
+        "duplicates": (1,),
+        "crashes": (1, {"b": 1}, {"b": ALL}),
+        "partitions": (1,),
+        "loss_told": (True,),
+        "losses": (1, ALL),  # the rates replace it
+        "latency": (1, (1, 1)),
+        "moves": ([random_moves(random, names, may_partition=True)],),
+        "may": (random_moves(random, names, may_partition=True),),
+    }
+    options = {key: random.choice(v) for key, v in optional.items() if random.random() < 0.15}
+    if "may" in options:
+        options["at_most"] = random.choice((1, 2, ALL))
+    links = list(combinations(names, 2))
+    network = Network(nodes, links, capacity=random.choice((2, 3, 4)), **options, **properties())
+    if random.random() < 0.6:
+        return network, random.choice(LOSS_RATES)
+    keys = [*names, *links, *(link[::-1] for link in links)]
+    chosen = random.sample(keys, random.choice((1, 2, 3)))
+    return network, {key: random.choice((*LOSS_RATES, *LOSS_RATES, 0, 1)) for key in chosen}

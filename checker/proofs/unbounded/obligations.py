@@ -10,7 +10,7 @@ import z3
 from .invariant import INVARIANT, Condition, name_of
 from .protocol import STEPS
 from .state import State, Step
-from .terms import AXIOM, arbitrary_state, are_brokers, formula, in_state, nodes, paths
+from .terms import AXIOM, arbitrary_state, are_brokers, formula, nodes, paths, restater
 
 # In Z3's own units of work, so that no verdict depends on the machine's load.
 RESOURCE_LIMIT = 20_000_000
@@ -43,9 +43,9 @@ def preservation(
     """Yield that each step preserves each conjunct of the invariant."""
     conjuncts = [formula(conjunct, arbitrary_state()) for conjunct in invariant]
     for step in steps:
-        cases = list(transitions(step))
+        cases = [(path, restater(after)) for path, after in transitions(step)]
         for conjunct, before in zip(invariant, conjuncts, strict=True):
-            goal = z3.And([z3.Implies(path, in_state(before, after)) for path, after in cases])
+            goal = z3.And([z3.Implies(path, restate(before)) for path, restate in cases])
             yield Obligation(f"{step.name} preserves: {name_of(conjunct)}", conjuncts, goal)
 
 

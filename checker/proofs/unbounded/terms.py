@@ -196,10 +196,10 @@ def arbitrary_state() -> State:
     return SymbolicState(brokers=(), **values)
 
 
-def in_state(statement: z3.BoolRef, state: State) -> z3.BoolRef:
-    """Restate a formula about `arbitrary_state()` for a state that steps have made from it.
+def restater(state: State) -> Callable[[z3.BoolRef], z3.BoolRef]:
+    """Return a function that restates formulas about `arbitrary_state()` for a successor, `state`.
 
-    This equals running the condition again on `state`, and is much faster.
+    This equals running a condition again on `state`, and is much faster.
     """
     changes = []
     for name, declared in VARIABLES.items():
@@ -209,4 +209,8 @@ def in_state(statement: z3.BoolRef, state: State) -> z3.BoolRef:
         elif value.assignments:
             parameters = [z3.Var(n, NODE) for n in range(declared["arity"])]
             changes.append((value.default, value.at(*parameters)))
-    return z3.substitute_funs(statement, *changes)
+    return lambda statement: z3.substitute_funs(statement, *changes)
+
+
+def in_state(statement: z3.BoolRef, state: State) -> z3.BoolRef:
+    return restater(state)(statement)

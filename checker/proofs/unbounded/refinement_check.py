@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from functools import partial
 from operator import getitem
@@ -142,42 +142,40 @@ class AbstractGraph:
         self.sequences = Numbering()  # the calls of one real step
         self.images: dict[tuple[int, ...], int] = {}  # the facts of all slots -> their state
         self.matched: set[tuple[int, int, int]] = set()  # state, sequence, successor
-        self.outcomes: dict[tuple[int, int], dict[int, Calls]] = {}
-
-    def intern(self, state: State) -> int:
-        number = self.ids.setdefault(state.key(), len(self.states))
-        if number == len(self.states):
-            self.states.append(state)
-        return number
 
     def image(self, facts: tuple[int, ...]) -> int:
         """Return the state to which the slots' numbered facts add up."""
         if facts not in self.images:
             listed = self.facts.items_by_number
             found: Iterable[Fact] = (fact for number in facts for fact in listed[number])
-            self.images[facts] = self.intern(abstract_state(self.brokers, found))
+            state = abstract_state(self.brokers, found)
+            self.images[facts] = self.ids.setdefault(state.key(), len(self.states))
+            if self.images[facts] == len(self.states):
+                self.states.append(state)
         return self.images[facts]
 
-    def successors(self, source: int, sequence: int) -> dict[int, Calls]:
-        """Return the states to which a sequence can lead, each with the calls that are made."""
-        if (source, sequence) not in self.outcomes:
-            reached: dict[int, Calls] = {source: ()}
-            for call in self.sequences.items_by_number[sequence]:
-                following = {
-                    self.intern(call.step.after(self.states[i], *call.brokers)): (*made, call)
-                    for i, made in reached.items()
-                    if call.step.guard(self.states[i], *call.brokers)
-                }
-                reached = following | reached if call.is_optional else following
-            self.outcomes[source, sequence] = reached
-        return self.outcomes[source, sequence]
+    def matches(self, transition: tuple[int, int, int]) -> bool:
+        """Return whether a numbered sequence of calls can lead from one state to the other."""
+        if transition in self.matched:
+            return True
+        source, sequence, target = transition
+        for state, made in outcomes(self.states[source], self.sequences.items_by_number[sequence]):
+            if state == self.states[target]:
+                self.matched.add(transition)
+                self.exercised.update(call.step.name for call in made)
+                return True
+        return False
 
-    def matches(self, source: int, sequence: int, target: int) -> bool:
-        made = self.successors(source, sequence).get(target)
-        if made is not None and (source, sequence, target) not in self.matched:
-            self.matched.add((source, sequence, target))
-            self.exercised.update(call.step.name for call in made)
-        return made is not None
+
+def outcomes(state: State, calls: Calls, made: Calls = ()) -> Iterator[tuple[State, Calls]]:
+    """Yield each state to which `calls` can lead, with those that are made on the way."""
+    for position, call in enumerate(calls, 1):
+        if call.step.guard(state, *call.brokers):
+            successor = call.step.after(state, *call.brokers)
+            yield from outcomes(successor, calls[position:], (*made, call))
+        if not call.is_optional:
+            return
+    yield state, made
 
 
 class RefinementSearch(MemoizedSearch):
@@ -220,7 +218,7 @@ class RefinementSearch(MemoizedSearch):
             transitions = [*zip(self.images[i], sequences, self.images[target], strict=True)]
             if not matched.issuperset(transitions):
                 for view, transition in zip(self.views, transitions, strict=True):
-                    if not self.abstract.matches(*transition):
+                    if not self.abstract.matches(transition):
                         self.fail(
                             (*self.path(i)[1], step), "step", *self.explain(view, *transition)
                         )
@@ -264,12 +262,12 @@ class RefinementSearch(MemoizedSearch):
     def explain(self, view: View, source: int, sequence: int, target: int) -> tuple[str, list[str]]:
         """Describe an unmatched transition, by the nearest state that the calls can reach."""
         states = self.abstract.states
+        calls = self.abstract.sequences.items_by_number[sequence]
         candidates = [
-            (view.differences(states[target], states[expected]), made)
-            for expected, made in self.abstract.successors(source, sequence).items()
+            (view.differences(states[target], expected), made)
+            for expected, made in outcomes(states[source], calls)
         ]
         if not candidates:
-            calls = self.abstract.sequences.items_by_number[sequence]
             required = ", ".join(str(call) for call in calls if not call.is_optional)
             return f"For {view}, the last step stands for {required}, which is not enabled.", []
         differences, made = min(candidates, key=lambda candidate: len(candidate[0]))

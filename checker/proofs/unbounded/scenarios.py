@@ -7,30 +7,41 @@ that a variant does can take a state out of the comparison.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from importlib import resources
 
 from roamcheck.checker.explorer.enumeration import space
 from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.variants.variant import Variant
-from roamcheck.model.scenario import Scenario
+from roamcheck.model.scenario import Scenario, parse_scenario
 from roamcheck.spec.messages import SubscriberId
 from roamcheck.spec.readings import PRINTED, REPAIRED, Readings
 
 QUICK = (
-    "broker-migration-publish",
+    # Moves of clients
     "client-there-and-back",
     "client-there-and-back-instant",
-    "child-above-parent",
+    "two-way-chat",
+    # Moves of brokers
+    "broker-migration-publish",
     "broker-moves-under-shared-filter",
-    "link-lost-and-found",
-    "crash-durable",
-    "free-cut-and-merge",
-    "figure-1b",
-    "figure-1b-settled",
+    "child-above-parent",
+    "two-subscribers-move-with-their-broker",
     "hunt-far-move",
+    # Partitions, merges and crashes
+    "link-lost-and-found",
+    "free-cut-and-merge",
+    "figure-1b-settled",
+    "crash-durable",
+    "merge-below-a-crash",
+    # Filters that change, which must leave next hops and events alone
+    "branch-cut-off-unsubscribes",
+    "cut-off-while-subscribing",
+    "event-returns-after-unsubscribe",
     "filters-change-twice",
     "gives-up-while-away",
+    "subscriber-follows-moved-broker",
 )
 # Benchmarks for the compiled engine. They repeat the moves of peers-b with more clients.
 TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
@@ -41,14 +52,21 @@ ENUMERATED = space.EnumerationBounds(
 )
 
 
+def tour() -> Scenario:
+    text = (resources.files(__package__) / "tour.toml").read_text(encoding="utf-8")
+    return parse_scenario(text, where="tour.toml")
+
+
 def quick_scenarios() -> Iterator[Scenario]:
     """Yield scenarios that take seconds, and in which every relevant mutant fails."""
     yield from map(load_scenario, QUICK)
+    yield tour()
 
 
 def all_scenarios() -> Iterator[Scenario]:
     """Yield the bundled scenarios, and one for each isomorphism class within `ENUMERATED`."""
     yield from map(load_scenario, bundled_scenarios())
+    yield tour()
     for number, candidate in enumerate(enumerate_scenarios(ENUMERATED), 1):
         yield space.to_scenario(candidate, f"enumerated-{number}")
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
@@ -166,6 +166,14 @@ class System(ABC):
     def without_capacity(self) -> Self:
         """Return the system with unbounded queues, for commands that follow single executions."""
         return self
+
+    @abstractmethod
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        """Return the system in which any next message of a channel may be lost, without a budget.
+
+        `keys` are those of `Network.losses`, and None covers all channels. Raises UsageError if
+        the model has a feature for which no probability can be computed.
+        """
 
     @abstractmethod
     def on_sockets(self) -> Self:

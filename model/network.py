@@ -35,6 +35,11 @@ class DefaultBudget(int):
     """A budget that the user did not set. A check warns if it relied on such a default."""
 
 
+class RandomLosses(float):
+    """An unlimited budget of losses that are left to chance; see `checker/probability/`."""
+
+
+AT_RANDOM = RandomLosses(ALL)
 DEFAULT_EARLY = DefaultBudget(0)
 DEFAULT_CONNECTIONS = DefaultBudget(1)  # programs have no limit
 

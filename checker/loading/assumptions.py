@@ -62,7 +62,9 @@ def link_assumptions(net: Network) -> Iterator[str]:
     if synchronous := sorted({"–".join(sorted(link)) for link in net.synchronous}):
         yield f"synchronous delivery on {', '.join(synchronous)}"
     # `assumed_faults` states the budgets that are given by link.
-    if net.losses and not isinstance(net.losses, Mapping):
+    if FaultBudget(net, "losses").is_random:
+        yield "messages are lost independently"
+    elif net.losses and not isinstance(net.losses, Mapping):
         yield at_most(net.losses, "lost message", "lost messages")
     if may_lose and net.return_lost:
         yield "a lost message returns to its sender"

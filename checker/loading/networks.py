@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -25,9 +25,9 @@ from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
-from roamcheck.model.compiler.validation import validate_keywords
+from roamcheck.model.compiler.validation import validate_keywords, validate_network
 from roamcheck.model.interface import Model, PropertyKind
-from roamcheck.model.network import ALL, TERMINATES, Network
+from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.timing import clock_limits
 from roamcheck.nodes.values.snapshot import Snapshot
@@ -190,6 +190,21 @@ class NetworkSystem(BuildableNetwork):
             return replace(self, branch_limits=without_widening(self.branch_limits))
         validate_keywords(self.network)
         return self.assuming(capacity=ALL)
+
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        if self.network.transport == "tcp":
+            raise UsageError('probability cannot take transport="tcp": TCP loses no single message')
+        system = self.assuming(losses=AT_RANDOM if keys is None else dict.fromkeys(keys, AT_RANDOM))
+        network = system.network
+        if network.order == "any":
+            names = validate_network(network)[0]
+            budgets = FaultBudget(network, "losses"), FaultBudget(network, "duplicates")
+            # Such a channel keeps one of several equal messages, so one coin would lose them all.
+            if any(all(b.limit(u, v) == ALL for b in budgets) for u in names for v in names):
+                raise UsageError(
+                    'probability cannot take duplicates=ALL with order="any": give a number'
+                )
+        return system
 
     def on_sockets(self) -> Self:
         advice = "it runs by itself and writes no log; use `check` or `search`"

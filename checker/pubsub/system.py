@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -54,6 +54,7 @@ class ScenarioSystem(System):
     config: ScenarioConfig
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
+    has_random_losses: bool = False  # they have no budget
 
     @property
     def name(self) -> str:
@@ -97,7 +98,7 @@ class ScenarioSystem(System):
             self.name,
             *([config.scenario.title] if config.scenario.title else []),
             f"protocol {config.protocol_name} ({source}), readings {readings_text(config)}",
-            f"assumes: {'; '.join(assumed(config))}",
+            f"assumes: {'; '.join(assumed(config, self.has_random_losses))}",
             *([] if self.mutant is None else [f"with the mutant {self.mutant}"]),
         ]
 
@@ -129,6 +130,27 @@ class ScenarioSystem(System):
         assume = replace(self.config.assume, **assumptions)
         assume = effective_assumptions(assume, KNOWN_PROTOCOLS[self.config.protocol])
         return replace(self, config=replace(self.config, assume=assume))
+
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        self.require_applicable()
+        scenario = self.config.scenario
+        if scenario.overlay is not None:
+            raise UsageError(
+                "probability cannot take a heartbeat overlay: its rounds are not single messages"
+            )
+        scenario = replace(scenario, free=replace(scenario.free, losses=0))
+        config = replace(self.config, scenario=scenario)
+        system = replace(self, config=config, has_random_losses=True)
+        if config.assume.radio == "reliable":
+            system = system.assuming(radio="silent")
+        world = system.new_world()
+        for key in keys or ():
+            if unknown := {*([key] if isinstance(key, str) else key)} - world.nodes.keys():
+                raise UsageError(f"loss: the scenario has no node {min(unknown)!r}")
+            if not any(key in (channel, *channel) for channel in world.channels):
+                reason = "it is never linked, or only by instant client links"
+                raise UsageError(f"loss: {key!r} covers no channel: {reason}")
+        return system
 
     def on_sockets(self) -> Self:
         """Return a copy with the network assumptions of a run over TCP. Raises UsageError."""
@@ -208,7 +230,11 @@ class ScenarioBuilder(ModelBuilder):
         world = system.new_world()
         # Subscribers attach while the initial state is built, which may run a replacement.
         with model_errors(system.name) if world.is_variant else nullcontext():
-            return build(world, system.config.properties), world
+            model = build(world, system.config.properties)
+        if system.has_random_losses:
+            steps = (replace(s, cost=None) if s.action == "lose" else s for s in model.steps)
+            model = replace(model, steps=tuple(steps))
+        return model, world
 
     def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
         with self.system.imports():
@@ -242,7 +268,10 @@ class ScenarioBuilder(ModelBuilder):
         """Yield warnings about the scenario and, after a complete search, about scripted moves that
         never fire or may wait forever.
         """
-        yield from scenario_warnings(self.system.config.effective_scenario())
+        scenario = self.system.config.effective_scenario()
+        if self.system.has_random_losses:  # its budget of 0 does not mean that nothing is lost
+            scenario = replace(scenario, assume=replace(scenario.assume, radio="reliable"))
+        yield from scenario_warnings(scenario)
         if problem := assignment_problem():
             yield Caveat(problem)
         if self.guards is not None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from roamcheck.model.interface import Disabled
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.network import ALL, Network, RandomLosses
 from roamcheck.nodes.values.identity import serialized_as
 
 KEYED_BUDGETS = ("losses", "duplicates", "disconnects", "crashes")
@@ -38,6 +38,10 @@ class FaultBudget:
 
     def __bool__(self) -> bool:
         return any(self.limits.values())
+
+    @property
+    def is_random(self) -> bool:
+        return any(isinstance(limit, RandomLosses) for limit in self.counters)
 
     def key(self, names: str | Iterable[str]) -> Names:
         """Return a key in normal form. Only a channel has a direction; links and groups do not."""

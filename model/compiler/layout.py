@@ -56,6 +56,7 @@ class LinkPolicy:
     returns_in_flight: bool  # a disconnect passes the messages in flight to their sender
     reports_losses: bool = False  # a lost message is passed to its sender in the same step
     unlimited_losses: frozenset[Channel] = frozenset()  # delivery on these is strongly fair
+    has_random_losses: bool = False  # a message is lost only where it could be delivered instead
     # Unordered channels with unlimited duplicates, on which one copy of a message is enough.
     set_channels: frozenset[Channel] = frozenset()
     has_dialling: bool = False  # nodes may send Open and Close

@@ -167,9 +167,10 @@ class NetworkCompiler(NetworkLayout):
                 yield from self.factory.lose(channel, self.losses.cost(*channel))
             # If delivered messages stay on their channel, plain delivery already repeats them.
             if self.duplicates.limit(*channel) and not self.factory.keeps_messages(channel):
-                yield from self.factory.deliver(
-                    channel, duplicate=True, cost=self.duplicates.cost(*channel)
-                )
+                cost = self.duplicates.cost(*channel)
+                yield from self.factory.deliver(channel, duplicate=True, cost=cost)
+                if self.losses.is_random and self.losses.limit(*channel):
+                    yield from self.factory.lose_duplicate(channel, cost)
         for fault in self.faults:
             yield from fault.steps(self.factory)
 

@@ -166,6 +166,7 @@ class NetworkLayout(NodeLayout):
             returns_in_flight=True,
             reports_losses=net.return_lost,
             unlimited_losses=frozenset(end for end in ends if self.losses.limit(*end) == ALL),
+            has_random_losses=self.losses.is_random,
             set_channels=repeating if net.order == "any" else frozenset(),
             has_dialling=has_dialling,
         )

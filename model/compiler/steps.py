@@ -335,6 +335,11 @@ class StepFactory:
                     rest = messages[:k] + messages[k + 1 :]
                     yield from report_loss(slots, message, {channel: rest}, {})
 
+        def lose_head(slots: SlotValues, head: Any) -> Sequence[Outcome | Disabled]:
+            if slots.get(("fallen", u, v)):
+                return [link_is_down]
+            return report_loss(slots, head, {}, {})
+
         def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
             if slots.get(("fallen", u, v)):
                 yield link_is_down
@@ -344,7 +349,11 @@ class StepFactory:
         reads, appends = self.layout.handler_accesses(u) if is_reported else ([], [])
         accesses = ([("fallen", u, v), *reads], appends)
         ends = (("from", u), ("to", v))
-        if self.policy.is_fifo:
+        if self.policy.is_fifo and self.policy.has_random_losses:
+            yield from self.make_steps(
+                "lose", ends, StepKind.LOSS, lose_head, accesses, takes=channel
+            )
+        elif self.policy.is_fifo:
             accesses = [channel, *accesses[0]], appends
             yield from self.make_steps(
                 "lose", ends, StepKind.LOSS, lose_from_fifo, accesses, cost=cost
@@ -359,6 +368,18 @@ class StepFactory:
                 serves=None,
                 cost=cost,
             )
+
+    def lose_duplicate(self, channel: Channel, cost: Cost | None) -> Iterator[Step]:
+        """Yield the steps in which a duplicate is made and lost, which only spends the budget."""
+        return self.steps_per_message(
+            channel,
+            "lose duplicate",
+            StepKind.LOSS,
+            lambda slots, _: [Outcome(slots, {})],
+            accesses=([], []),
+            serves=None,
+            cost=cost,
+        )
 
     def steps_per_message(
         self,

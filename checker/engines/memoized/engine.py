@@ -100,18 +100,22 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
     def run(self, observe: Callable[[Progress], None] | None) -> None:
         """Search to the end. A resumed search first completes the level in which a step raised."""
-        self.constraint_checks = self.checks_by_step(self.model.constraints)
-        self.index_invariants()
-        if native.is_built():
-            from roamcheck.native.extension import SearchLoop
-
-            self.inner_loop = SearchLoop(self, NEVER_ENABLED, BY_CHANNEL, PRUNED).fire_steps
+        self.prepare_loop()
         # The search was suspended in that state, and now has a model with more steps. The last
         # entry of `levels` is the id at which the interrupted level ends.
         if self.failed_state is not None:
             for i in range(self.failed_state, self.levels[-1]):
                 self.expand(i)
         super().run(observe)
+
+    def prepare_loop(self) -> None:
+        """Set up the inner loop for the model's current steps."""
+        self.constraint_checks = self.checks_by_step(self.model.constraints)
+        self.index_invariants()
+        if native.is_built():
+            from roamcheck.native.extension import SearchLoop
+
+            self.inner_loop = SearchLoop(self, NEVER_ENABLED, BY_CHANNEL, PRUNED).fire_steps
 
     def index_invariants(self) -> None:
         """List for each step the undecided invariants and goals that it may affect."""

@@ -16,7 +16,7 @@ step, so that steps fail in the same order as in the reference explorer.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import cache, partial
 from itertools import chain, groupby
@@ -252,13 +252,20 @@ class MemoTables:
                 selector=selector,
             )
 
-    def transitions(self, row: Row, quiescent: bool) -> Iterator[tuple[int, Row | None]]:
+    def cases_in(self, row: Row) -> Iterator[Case]:
+        """Return the cases of the actions that may be enabled in a state, in step order."""
+        return chain.from_iterable(map(getitem, self.cases, self.trigger_values(row)))
+
+    def transitions(
+        self, row: Row, quiescent: bool, cases: Iterable[Case] | None = None
+    ) -> Iterator[tuple[int, Row | None]]:
         """Yield the index and successor of each enabled step; None if a guard prunes the step.
 
         A step's exception propagates, with the step's index in `current_step`. This is the
-        engine's innermost loop, so it avoids calls.
+        engine's innermost loop, so it avoids calls. `cases` restricts it to some of `cases_in`.
         """
-        cases = chain.from_iterable(map(getitem, self.cases, self.trigger_values(row)))
+        if cases is None:
+            cases = self.cases_in(row)
         # `project` extracts the key of `table`. `takes` is the channel that the action consumes
         # from, and `tail` the id of that channel without its first message.
         for action, is_conditional, footprint, project, table, takes, tail in cases:

@@ -57,17 +57,25 @@ def resume_or_start(
     if (
         search is not None
         and (search.max_states, search.max_depth, search.first) == (max_states, max_depth, first)
-        and task(search.model) == task(model)
+        and adopt(search, model)
     ):
-        indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
-        # By old step index: the new one, or -1 if the step is gone.
-        moved = [indices.get((step.action, step.arguments), -1) for step in search.model.steps]
-        if len(indices) == len(model.steps) and -1 not in moved and moved == sorted(moved):
-            renumber_steps(search, model, moved)
-            if search.failed_state is None:
-                search.start_afresh(max_states, max_depth, first)
-            return search
+        if search.failed_state is None:
+            search.start_afresh(max_states, max_depth, first)
+        return search
     return MemoizedSearch(model, max_states, max_depth, first)
+
+
+def adopt(search: MemoizedSearch, model: Model) -> bool:
+    """Switch the search to `model` if that only adds steps, and return whether it does."""
+    if task(search.model) != task(model):
+        return False
+    indices = {(step.action, step.arguments): i for i, step in enumerate(model.steps)}
+    # By old step index: the new one, or -1 if the step is gone.
+    moved = [indices.get((step.action, step.arguments), -1) for step in search.model.steps]
+    if len(indices) != len(model.steps) or -1 in moved or moved != sorted(moved):
+        return False
+    renumber_steps(search, model, moved)
+    return True
 
 
 def task(model: Model) -> tuple[object, ...]:

@@ -1,0 +1,298 @@
+"""Compute the probabilities of a system's properties: search, solve, and audit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, fields, replace
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from roamcheck import native
+from roamcheck.checker.audit.lockstep import MAX_LENGTH, Claims
+from roamcheck.checker.audit.report import Audit
+from roamcheck.checker.audit.run import DISAGREES, default_budget, outcome
+from roamcheck.checker.engines.auto import SLOT_BYTES, STATE_BYTES
+from roamcheck.checker.engines.collector import gc_disabled
+from roamcheck.checker.engines.dispatch import Observer
+from roamcheck.checker.engines.memoized.resumption import adopt
+from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.system import ModelBuilder, System
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.checker.verdicts.verdict import Holds, NotApplicable
+from roamcheck.model.interface import Model, Property, PropertyKind
+from roamcheck.nodes.errors import UsageError
+
+from .coins import keys_of, validate_loss
+from .rates import Loss
+from .result import PRECISION, ProbabilityResult, PropertyProbability
+from .search import LossSearch
+
+if TYPE_CHECKING:
+    from .estimates import Estimates
+
+OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit")  # nothing is ever reduced
+DEFAULT_MAX_STATES = 5_000_000
+GRAPH_BYTES = 800  # of a state's edges, and of the solver's arrays
+# Whether the digits are settled is first tested at this many states, or at this many layers.
+FIRST_TEST_STATES = 10_000
+FIRST_TEST_LAYERS = 32
+# A probability of 0 never gets a significant digit. So from each number of states on, the search
+# also ends if the unexplored part is less likely than this.
+NEGLIGIBLE = {0: 1e-300, 50_000: 1e-30, 500_000: 1e-12}
+SETTLED = "further losses are too unlikely to matter"
+NO_GOALS = "a goal is about some execution, not about each one"
+
+
+def probability_of(
+    system: System,
+    losses: Sequence[Loss],
+    options: EngineOptions | None = None,
+    progress: Observer | None = None,
+) -> list[ProbabilityResult]:
+    """Return a result for each of `losses`, all from one search. Raises RoamcheckError."""
+    options = options or EngineOptions()
+    validate(losses, options)
+    keys = keys_of(losses)
+    is_keyed = all(isinstance(loss, Mapping) for loss in losses)
+    if keys and not is_keyed:  # only to have wrong keys refused
+        system.with_random_losses(keys).with_model(lambda _: None)
+    builder = system.with_random_losses(keys if is_keyed else None).builder()
+    builder.merge_dict_orders(True)
+    builder.allow_symmetry("it would merge executions that differ in fairness")
+    return builder.with_model(Analysis(builder, losses, options, progress, monotonic()).attempt)
+
+
+def validate(losses: Sequence[Loss], options: EngineOptions) -> None:
+    if not losses:
+        raise UsageError("loss: expected at least one rate")
+    for loss in losses:
+        validate_loss(loss)
+    options.validate("tabled")
+    for name in (each.name for each in fields(options) if each.name not in (*OPTIONS, "warn_only")):
+        if getattr(options, name) != getattr(EngineOptions(), name):
+            raise UsageError(f"probability takes no {name}; it takes {', '.join(OPTIONS)}")
+    if not native.is_built():
+        raise UsageError(f"probability is unavailable: {native.why_missing()}")
+
+
+@dataclass
+class Analysis:
+    """The builder calls `attempt` again after each restart of the search."""
+
+    builder: ModelBuilder
+    losses: Sequence[Loss]
+    options: EngineOptions
+    progress: Observer | None
+    began: float
+
+    def attempt(self, model: Model) -> list[ProbabilityResult]:
+        skipped = self.skipped(model)
+        # A search goes on where it was if the model has only gained steps.
+        learned = {} if model.hints.learned is None else model.hints.learned
+        search = learned.get(LossSearch)
+        if search is None or not adopt(search, model):
+            search = learned[LossSearch] = LossSearch(model, self.options.max_depth)
+        search.prepare(self.losses)
+        run = Run(self, search, [p for p in model.properties if p.name not in skipped])
+        with gc_disabled():
+            run.finish()
+        stats = replace(run.stats(), seconds=monotonic() - self.began)
+        warnings = (*run.warnings(),)
+        return [
+            ProbabilityResult(
+                system=self.builder.system,
+                loss=loss,
+                properties={prop.name: row[prop.name] for prop in run.listed()},
+                no_exception=row[NO_EXCEPTION],
+                stats=stats,
+                skipped=skipped,
+                warnings=warnings,
+                audit=run.audit,
+            )
+            for loss, row in zip(self.losses, run.table, strict=True)
+        ]
+
+    def skipped(self, model: Model) -> dict[str, str]:
+        """Return why properties have no probability. Raises UsageError if one was selected."""
+        verdicts = self.builder.all_verdicts({prop.name: Holds() for prop in model.properties})
+        skipped = {name: v.why for name, v in verdicts.items() if isinstance(v, NotApplicable)}
+        for prop in model.properties:
+            if prop.kind is PropertyKind.REACHABILITY:
+                skipped[prop.name] = NO_GOALS
+        for name in self.builder.system.selected:
+            if name in skipped:
+                raise UsageError(f"{name} has no probability: {skipped[name]}")
+        return skipped
+
+    def limit(self, model: Model) -> tuple[int, str]:
+        """Return how many states may be expanded, and the name of that limit."""
+        options = self.options
+        limits = []
+        if options.max_states is not None or options.max_memory is None:
+            states = options.max_states or DEFAULT_MAX_STATES
+            limits.append((states, f"the limit of {states:,} states"))
+        if options.max_memory is not None:
+            size = STATE_BYTES + GRAPH_BYTES + 2 * SLOT_BYTES * len(model.layout.slots)
+            limits.append((options.max_memory // size, "the memory limit"))
+        return min(limits)
+
+
+class Run:
+    """The search of one build of the model, and what is known of the probabilities so far."""
+
+    def __init__(self, analysis: Analysis, search: LossSearch, properties: list[Property]) -> None:
+        self.analysis = analysis
+        self.builder = analysis.builder
+        self.search = search
+        self.properties = {prop.name: prop for prop in properties}
+        self.properties.setdefault(
+            NO_EXCEPTION, Property(NO_EXCEPTION, PropertyKind.EVERY_STATE, ())
+        )
+        # For each loss, by property. Every entry is sound at all times, so Ctrl-C can come at any.
+        self.table = [dict.fromkeys(self.properties, PropertyProbability()) for _ in analysis.losses]
+        self.estimates: Estimates | None = None
+        self.stopped: str | None = None
+        self.interrupted = False
+        self.audit: Audit | None = None
+
+    def finish(self) -> None:
+        """Search, solve and audit. After an interrupt, only what is left of solving is done."""
+        try:
+            self.explore()
+        except KeyboardInterrupt:
+            self.interrupted = True
+        except MemoryError:
+            self.search.ids.clear()  # free memory for the solver
+            self.stopped = OUT_OF_MEMORY
+        try:
+            if self.stopped != SETTLED:
+                self.solve()
+            if not self.interrupted:
+                self.run_audit()
+        except KeyboardInterrupt:
+            self.interrupted = True
+        except MemoryError:
+            self.stopped = OUT_OF_MEMORY
+
+    def explore(self) -> None:
+        """Search to the end, to a limit, or until further states cannot change the digits."""
+        search = self.search
+        limit, limit_name = self.analysis.limit(search.model)
+        due_states = FIRST_TEST_STATES
+        due_layer = FIRST_TEST_LAYERS
+        widest = 0
+        while not search.is_complete:
+            if len(search.expanded) >= limit:
+                self.stopped = limit_name
+                return
+            overdue = 4 * due_states  # one layer alone can be infinite
+            search.explore_layer(min(limit, overdue), self.analysis.progress)
+            states = len(search.expanded)
+            widest = max(widest, len(search.next_layer))
+            # A model whose layers shrink is probably about to end, and then its zeros are exact.
+            is_growing = not search.queue and len(search.next_layer) == widest
+            is_due = states >= (due_states if is_growing else overdue) or search.layer >= due_layer
+            if is_due and not search.is_complete:
+                if self.is_settled():
+                    self.stopped = SETTLED
+                    return
+                due_states = max(due_states, 3 * states)
+                due_layer = max(due_layer, 2 * search.layer)
+        if search.is_too_deep:
+            self.stopped = f"the limit of depth {search.depth_limit}"
+
+    def new_estimates(self) -> Estimates:
+        from .estimates import Estimates  # it needs the extension
+        from .graph import LossGraph
+
+        self.estimates = None  # free the previous one first
+        self.estimates = Estimates(LossGraph(self.search))
+        return self.estimates
+
+    def solve(self) -> None:
+        estimates = self.new_estimates()
+        for row, rates in zip(self.table, self.search.coins.rates, strict=True):
+            for name, prop in self.properties.items():
+                row[name] = estimates.probability(prop, rates)
+
+    def is_settled(self) -> bool:
+        """Solve what has been explored, as long as its results look final."""
+        estimates = self.new_estimates()
+        states = len(self.search.expanded)
+        negligible = max(value for least, value in NEGLIGIBLE.items() if states >= least)
+        for row, rates in zip(self.table, self.search.coins.rates, strict=True):
+            unexplored = estimates.unexplored(rates)
+            for prop in self.listed():
+                found = row[prop.name] = estimates.probability(prop, rates)
+                for lower, upper in (found.min_bounds, found.max_bounds):
+                    # The gap that a constraint leaves is not closed by searching on.
+                    change = min(upper - lower, unexplored)
+                    if change > max(negligible, PRECISION / 10 * (lower or upper)):
+                        return False
+            row[NO_EXCEPTION] = estimates.probability(self.properties[NO_EXCEPTION], rates)
+        return True
+
+    def listed(self) -> list[Property]:
+        is_shown = (
+            self.search.exception is not None
+            or len(self.properties) == 1
+            or NO_EXCEPTION in self.builder.system.selected
+            or any(row[NO_EXCEPTION].max_bounds.lower for row in self.table)
+        )
+        return [prop for name, prop in self.properties.items() if is_shown or name != NO_EXCEPTION]
+
+    def run_audit(self) -> None:
+        """Compare the search's tables with live objects. If they differ, nothing is known."""
+        budget = self.analysis.options.audit
+        if budget == 0:
+            return
+        self.builder.verify()  # a search that has to be repeated needs no audit
+        # The audit may take losses that cannot happen, so it compares steps and claims nothing.
+        claims = Claims((), found_exception=True, skipped_orders=self.builder.has_skipped_orders)
+        lockstep = self.builder.lockstep(self.search.model, self.search, claims)
+        if lockstep is None:
+            return
+        stats = self.stats()
+        steps = budget or default_budget(stats, lockstep.model, lockstep.base_steps)
+        self.audit = outcome(lockstep, lockstep.run(steps, min(2 * stats.depth + 10, MAX_LENGTH)))
+        if self.audit.disagreement is not None:
+            self.table = [dict.fromkeys(row, PropertyProbability()) for row in self.table]
+
+    @property
+    def is_complete(self) -> bool:
+        return self.search.is_complete and not self.search.is_too_deep
+
+    def stats(self) -> Stats:
+        search = self.search
+        return Stats(
+            states=len(search.expanded),
+            transitions=len(search.graph.steps),
+            depth=search.depth(len(search.states) - 1),
+            complete=self.is_complete,
+            interrupted=self.interrupted,
+            stopped=self.stopped,
+            bounds=search.model.describe_bounds() if search.pruned else None,
+        )
+
+    def warnings(self) -> Iterator[str]:
+        """Yield what `check` would warn of if the properties held, and what only matters here."""
+        search = self.search
+        model = search.model
+        exploration = replace(
+            search.result(self.is_complete, self.interrupted),
+            verdicts={prop.name: Holds() for prop in model.properties},
+            bounded=False,  # the bounds cover the executions that leave a constraint
+        )
+        yield from self.builder.warnings(model, exploration)
+        if self.audit is not None and self.audit.disagreement is not None:
+            yield Caveat("\n".join([f"{DISAGREES}, so nothing is known", *self.audit.lines()]))
+        if search.exception is not None:
+            yield (
+                f"a handler raises {summarize(search.exception)}; the other properties count such"
+                " an execution as unexplored, and `check` shows a trace"
+            )
+        if self.estimates is not None:
+            yield from self.estimates.graph.warnings(self.properties.values(), self.is_complete)

@@ -1,0 +1,71 @@
+"""Loss rates by channel, and which steps are the two sides of one coin."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from numbers import Real
+
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import UsageError
+
+from .rates import Key, Loss
+
+NO_TOSS = -1
+# The action that loses a message, by the action that delivers it.
+LOSING = {"deliver": "lose", "deliver again later": "lose duplicate"}
+
+
+def validate_loss(loss: object) -> None:
+    """Raise UsageError unless `loss` is a rate, or a mapping from nodes and channels to rates."""
+    for key in loss if isinstance(loss, Mapping) else ():
+        match key:
+            case str() | tuple((str(), str())):
+                pass
+            case _:
+                raise UsageError(f"loss: a key is a node or a pair (sender, receiver), got {key!r}")
+    for rate in loss.values() if isinstance(loss, Mapping) else [loss]:
+        if isinstance(rate, bool) or not isinstance(rate, Real) or not 0 <= float(rate) <= 1:
+            raise UsageError(f"loss: expected a rate from 0 to 1, got {rate!r}")
+
+
+def keys_of(losses: Sequence[Loss]) -> list[Key]:
+    return [*dict.fromkeys(key for loss in losses if isinstance(loss, Mapping) for key in loss)]
+
+
+def rate_on(channel: Channel, loss: Loss) -> float:
+    """Return a channel's rate: that of its own key, or else the greater one of its two nodes."""
+    if not isinstance(loss, Mapping):
+        return float(loss)
+    return float(loss.get(channel, max(loss.get(node, 0) for node in channel)))
+
+
+class Coins:
+    """Pairs the steps that deliver a message with those that lose that very message.
+
+    Such steps share a *toss*, which stands for a channel and a position in it. Channels that have
+    the same rate in every one of `losses` share a *coin*.
+    """
+
+    def __init__(self, model: Model, losses: Sequence[Loss]) -> None:
+        losing = {*LOSING.values()}
+        tosses: dict[tuple[str, Channel, str | None], int] = {}
+        coins: dict[tuple[float, ...], int] = {(0.0,) * len(losses): 0}  # coin 0 never loses
+        # These are indexed by step.
+        self.is_loss = [step.action in losing and not step.kind.is_fair for step in model.steps]
+        self.toss = [NO_TOSS] * len(model.steps)
+        self.coin = [0] * len(model.steps)
+        for index, step in enumerate(model.steps):
+            arguments = dict(step.arguments)
+            action = LOSING.get(step.action, step.action)
+            # A user's move can have any name, but it has no such arguments.
+            if action not in losing or not {"from", "to"} <= arguments.keys():
+                self.is_loss[index] = False
+                continue
+            channel = arguments["from"], arguments["to"]
+            rates = tuple(rate_on(channel, loss) for loss in losses)
+            if any(rates):
+                self.coin[index] = coins.setdefault(rates, len(coins))
+                key = action, channel, arguments.get("which")
+                self.toss[index] = tosses.setdefault(key, len(tosses))
+        self.rates = [*zip(*coins, strict=True)]  # for each of `losses`, the rate of each coin

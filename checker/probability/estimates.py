@@ -1,0 +1,81 @@
+"""Bound the probabilities of a graph's properties, counting what is unexplored as 0 and as 1."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.arrays import Mask
+from roamcheck.model.interface import Property
+
+from .graph import UNEXPLORED, LossGraph, Process
+from .mdp import Interval
+from .objectives import Objective, Objectives
+from .reachability import Reachability
+from .result import PropertyProbability
+
+ZERO = Interval(0.0, 0.0)
+
+
+class Estimates:
+    """Solves the objectives of one graph. Properties and rates share all work that they can."""
+
+    def __init__(self, graph: LossGraph) -> None:
+        self.graph = graph
+        # These two are by the coins that are certain, which decide the shape of the process.
+        self.shapes: dict[Hashable, Objectives] = {}
+        self.objectives: dict[tuple[Hashable, str], Objective] = {}
+        # By the process and the sets of states. Many properties differ only in name.
+        self.problems: dict[Hashable, Reachability] = {}
+
+    def shape(self, rates: Sequence[float]) -> Hashable:
+        """Return the key of the process for these rates in `shapes`."""
+        key = tuple(rate if rate in (0, 1) else None for rate in rates)
+        if key not in self.shapes:
+            self.shapes[key] = Objectives(self.graph.process.with_certain_coins(rates))
+        return key
+
+    def objective(self, prop: Property, rates: Sequence[float]) -> Objective:
+        shape = self.shape(rates)
+        if (shape, prop.name) not in self.objectives:
+            self.objectives[shape, prop.name] = self.shapes[shape].of(prop)
+        return self.objectives[shape, prop.name]
+
+    def reach(self, process: Process, goal: Mask, avoided: Mask | None = None) -> Reachability:
+        """Return the problem of reaching `goal` without passing through `avoided`."""
+        if avoided is None:
+            avoided = np.zeros_like(goal)
+        key = id(process), np.packbits([goal, avoided]).tobytes()
+        if key not in self.problems:
+            allowed = process.choices_in(~avoided)
+            self.problems[key] = Reachability(process.mdp, process.initial, goal, allowed)
+        return self.problems[key]
+
+    def greatest(self, process: Process, goal: Mask, rates: Sequence[float]) -> Interval:
+        return self.reach(process, goal).greatest_hit(rates) if goal.any() else ZERO
+
+    def unexplored(self, rates: Sequence[float]) -> float:
+        """Return a bound on how much any probability can change if the search goes on."""
+        process = self.shapes[self.shape(rates)].process
+        return self.greatest(process, self.graph.only(UNEXPLORED), rates).upper
+
+    def probability(self, prop: Property, rates: Sequence[float]) -> PropertyProbability:
+        objective = self.objective(prop, rates)
+        process = objective.process
+        unknown = objective.unknown
+        is_bounded = unknown.any()
+        greatest = self.greatest(process, objective.bad, rates)
+        if is_bounded:
+            upper = self.greatest(process, objective.bad | unknown, rates).upper
+            greatest = Interval(greatest.lower, upper)
+        if not greatest.upper:
+            return PropertyProbability(ZERO, ZERO)
+        least = self.reach(process, objective.good, objective.broken).least_miss(rates)
+        lower = least.lower if greatest.lower else 0.0
+        if is_bounded and lower:
+            problem = self.reach(process, objective.good | unknown, objective.broken)
+            lower = problem.least_miss(rates).lower
+        # An execution that can only go on by stopping time is neither good nor a violation.
+        least = Interval(min(lower, greatest.lower), min(least.upper, greatest.upper))
+        return PropertyProbability(least, greatest)

@@ -1,0 +1,276 @@
+"""The explored states as a Markov decision process, and its fair end components.
+
+A choice is a step. For a delivery on a lossy channel it is a pair: one outcome of the delivery, and
+one of the loss. To pick both before the coin is tossed is the same as to pick one afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from itertools import chain
+from typing import Self
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.arrays import Integers, Mask
+from roamcheck.checker.liveness.arrays import CLASS_BITS, ArrayGraph, distinct, is_member, pairs
+from roamcheck.checker.liveness.edge_arrays import EdgeArrays, run_bounds
+from roamcheck.checker.liveness.fairness import Fairness
+from roamcheck.checker.liveness.graph import PRUNED
+from roamcheck.checker.verdicts.failures import is_handler_failure
+from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
+from roamcheck.nodes.errors import UsageError
+
+from .coins import NO_TOSS
+from .mdp import Mdp, end_components
+from .search import HELD, RAISED, LossSearch
+
+# The states that follow the model's own. Only the last has choices: one for each initial state.
+EXTRA_STATES = UNEXPLORED, OUT_OF_BOUNDS, EXCEPTION, NEVER, ROOT = range(5)
+
+
+class TolerantFairness(Fairness):
+    """Gives a step whose handler raises, and so names no fairness class, a class of its own."""
+
+    def dynamic_class(self, index: int, context: StepContext) -> int:
+        try:
+            return super().dynamic_class(index, context)
+        except Exception as error:
+            if not is_handler_failure(self.model, error):
+                raise
+            return index
+
+
+class LossGraph:
+    """What a `LossSearch` has expanded so far. States are numbered in that order.
+
+    Masks have an entry for each of these `count` states, and then for the EXTRA_STATES.
+    """
+
+    def __init__(self, search: LossSearch) -> None:
+        self.search = search
+        self.model = model = search.model
+        expanded = np.array(search.expanded, np.int64)
+        self.count = count = len(expanded)
+        self.size = count + len(EXTRA_STATES)
+        # From the search's ids to ours. Its negative targets index the end.
+        number = np.full(len(search.states) + len(EXTRA_STATES), count + UNEXPLORED, np.int32)
+        number[expanded] = np.arange(count)
+        number[[PRUNED, RAISED, HELD]] = count + np.array([OUT_OF_BOUNDS, EXCEPTION, NEVER])
+        # An interrupt may have left a part of one more state's edges.
+        out = np.array(search.graph.out[: count + 1], np.int64)
+        self.step = np.array(search.graph.steps[: out[-1]], np.int32)
+        self.target = number[np.array(search.graph.targets[: out[-1]], np.int64)]
+        self.source = np.repeat(np.arange(count, dtype=np.int32), np.diff(out))
+        self.deferred: Integers = self.step[:0]  # losses of messages that cannot be delivered
+        self.process = self.decision_process(number[search.initial])
+
+        width = len(model.layout.slots)
+        values = chain.from_iterable(map(search.states.__getitem__, expanded.tolist()))
+        rows = np.fromiter(values, np.uint32, count * width).reshape(count, width)
+        edges = EdgeArrays(np.diff(out).astype(np.uint16), self.target.copy(), self.step)
+        self.states = ArrayGraph(model, search.values, rows, edges, search.depth, search.path)
+        self.states.fairness = TolerantFairness(model)
+        self.explored = self.padded(self.states.states)
+        self.terminal = self.padded(self.states.terminal)
+        if model.declares_quiescence:
+            self.quiescent = self.padded(np.array(search.quiescent, bool)[expanded])
+        else:
+            self.quiescent = self.padded(~np.array(search.is_active[:count], bool))
+
+    def padded(self, states: Mask) -> Mask:
+        return np.append(states, np.zeros(len(EXTRA_STATES), bool))
+
+    def only(self, *extra_states: int) -> Mask:
+        """Return the mask of those of these EXTRA_STATES that some choice leads to."""
+        mask = np.zeros(self.size, bool)
+        mask[[self.count + state for state in extra_states if state in self.entered]] = True
+        return mask
+
+    @cached_property
+    def entered(self) -> set[int]:
+        mdp = self.process.mdp
+        targets = (targets[targets >= self.count] for targets in (mdp.delivered, mdp.lost))
+        return {*(distinct(np.concatenate([*targets])) - self.count).tolist()}
+
+    def failing(self, predicates: Sequence[Predicate], among: Mask) -> Mask:
+        """Return the states of `among` that violate one of the predicates."""
+        failing = np.zeros(self.count, bool)
+        for predicate in predicates:
+            failing |= self.states.failing(predicate, among[: self.count] & ~failing)
+        return self.padded(failing)
+
+    def warnings(self, properties: Iterable[Property], is_complete: bool) -> Iterator[str]:
+        """Yield the reasons why a probability may say less than it seems to."""
+        for step in (self.model.steps[index] for index in distinct(self.deferred)):
+            if step.action == "lose":
+                ends = dict(step.arguments)
+                yield Caveat(
+                    f"{ends['to']} defers a message from {ends['from']}, which can be lost only"
+                    " once it would be accepted; `check` also loses it while it waits"
+                )
+                break
+        if not is_complete:
+            return
+        if any(map(any, self.search.coins.rates)) and not self.process.mdp.coin.any():
+            yield Caveat("no message could be lost")
+        for prop in properties:
+            if prop.kind is PropertyKind.QUIESCENT and not self.quiescent.any():
+                yield Caveat(f"{prop.name} was never evaluated: no state is quiescent")
+            elif prop.premise and not self.failing(prop.premise, self.quiescent).any():
+                yield Caveat(f"{prop.name} holds vacuously: {prop.vacuity_note}")
+
+    def decision_process(self, initial: Integers) -> Process:
+        """Pair each delivery with the losses of the same message in the same state."""
+        coins = self.search.coins
+        is_loss = np.array(coins.is_loss, bool)[self.step]
+        toss = np.array(coins.toss, np.int64)[self.step]
+        key = pairs(self.source, toss - NO_TOSS)
+        losses = np.flatnonzero(is_loss & (toss != NO_TOSS))
+        losses = losses[np.argsort(key[losses], kind="stable")]
+        edges = np.flatnonzero(~is_loss)
+        first = np.searchsorted(key[losses], key[edges])
+        number = np.searchsorted(key[losses], key[edges], "right") - first
+        self.deferred = self.step[losses[~is_member(key[losses], np.sort(key[edges]))]]
+        # A scenario may spare kinds of message. In a network, a loss can only have been deferred.
+        if not self.model.is_scenario and np.any((number == 0) & (toss[edges] != NO_TOSS)):
+            raise UsageError(
+                "probability cannot take a `returned` whose message a synchronous receiver defers"
+            )
+        repeats = np.maximum(number, 1)
+        edge = np.repeat(edges, repeats)
+        is_tossed = np.repeat(number > 0, repeats)
+        position = np.arange(len(edge)) + np.repeat(first - (np.cumsum(repeats) - repeats), repeats)
+        delivered = self.target[edge]
+        lost = delivered.copy()
+        lost[is_tossed] = self.target[losses[position[is_tossed]]]
+        coin = np.where(is_tossed, np.array(coins.coin, np.int32)[self.step[edge]], 0)
+        root = self.count + ROOT
+        source = np.append(self.source[edge], np.full(len(initial), root))
+        mdp = Mdp(
+            first_choice=np.searchsorted(source, np.arange(self.size + 1)),
+            delivered=np.append(delivered, initial),
+            lost=np.append(lost, initial),
+            coin=np.append(coin, np.zeros_like(initial)),
+        )
+        edge = np.append(edge, np.zeros_like(initial))  # never read: the root is on no cycle
+        return Process(self, mdp, root, state=np.arange(self.size), edge=edge)
+
+
+@dataclass(frozen=True)
+class Process:
+    """An MDP over the states of `graph`, or over copies of them that remember something."""
+
+    graph: LossGraph
+    mdp: Mdp
+    initial: int
+    state: Integers  # by state: the one of `graph` that it stands for
+    edge: Integers  # by choice: the edge of `graph` that it takes if nothing is lost
+
+    def with_certain_coins(self, rates: Sequence[float]) -> Self:
+        """Return the process in which the coins with a rate of 0 or 1 have one side."""
+        mdp = self.mdp
+        rate = np.array(rates)[mdp.coin]
+        delivered = np.where(rate == 1, mdp.lost, mdp.delivered)
+        lost = np.where(rate == 0, mdp.delivered, mdp.lost)
+        return replace(self, mdp=replace(mdp, delivered=delivered, lost=lost))
+
+    def choices_in(self, states: Mask) -> Mask:
+        return states[self.mdp.source]
+
+    def is_internal(self) -> Mask:
+        """Return which choices are not the environment's."""
+        by_step = np.array(self.graph.states.fairness.is_internal, bool)
+        return by_step[self.graph.step[self.edge]] if len(self.graph.step) else self.edge < 0
+
+    def fair_components(self, allowed: Mask, forces_moves: bool = False) -> Components:
+        """Return the maximal end components of the `allowed` choices that are weakly fair.
+
+        One that starves a fairness class has no fair part either, so nothing needs refining. With
+        `forces_moves`, it may not starve a scenario's moves either.
+        """
+        graph = self.graph
+        allowed = allowed & self.choices_in(graph.padded(graph.states.cyclic)[self.state])
+        if not allowed.any():
+            return Components(self, np.full(len(self.state), -1), allowed)
+        number, is_inner = end_components(self.mdp, allowed)
+        choices = np.flatnonzero(self.choices_in(number >= 0))
+        steps = graph.step[self.edge[choices]]
+        is_fair = graph.states.is_fair[steps]
+        edges = self.edge[choices[is_fair]]
+        classes = np.zeros(len(choices), np.int64)
+        classes[is_fair] = graph.states.label(graph.source[edges], edges)
+        if forces_moves and graph.model.is_scenario:
+            is_move = np.array([s.kind is StepKind.ENVIRONMENT for s in graph.model.steps])[steps]
+            classes[is_move] = len(graph.model.layout.slots) + steps[is_move]  # after the slots
+            is_fair |= is_move
+        choices, classes = choices[is_fair], classes[is_fair]
+        source = self.mdp.source[choices]
+        taken = distinct(pairs(number[source], classes)[is_inner[choices]])
+        # A class is always enabled in a component if as many states enable it as that has.
+        by_state = distinct(pairs(source, classes))
+        enabled = np.sort(pairs(number[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
+        bounds = run_bounds(enabled)
+        enabled = enabled[bounds[:-1]]
+        always = enabled[np.diff(bounds) == np.bincount(number[number >= 0])[enabled >> CLASS_BITS]]
+        is_unfair = np.isin(number, always[~is_member(always, taken)] >> CLASS_BITS)
+        return Components(self, np.where(is_unfair, -1, number), is_inner)
+
+    def remembering(self, sets: Sequence[int], clears: Sequence[int]) -> tuple[Self, list[int]]:
+        """Return the reachable product with a set of bits, and that set in each of its states.
+
+        To enter state s sets the bits `sets[s]`, and then clears those of `clears[s]`.
+        """
+        first_choice = self.mdp.first_choice.tolist()
+        # Each choice has two entries.
+        successors = np.column_stack([self.mdp.delivered, self.mdp.lost]).ravel().tolist()
+        found = [(self.initial, 0)]
+        ids: dict[Hashable, int] = {found[0]: 0}
+        targets = []
+        for state, bits in found:  # the list grows during the loop
+            for target in successors[2 * first_choice[state] : 2 * first_choice[state + 1]]:
+                pair = target, (bits | sets[target]) & ~clears[target]
+                if (number := ids.get(pair)) is None:
+                    number = ids[pair] = len(found)
+                    found.append(pair)
+                targets.append(number)
+        states = np.array([state for state, _ in found])
+        degree = np.diff(self.mdp.first_choice)[states]
+        offsets = np.append(0, np.cumsum(degree))
+        choices = np.arange(offsets[-1]) + np.repeat(
+            self.mdp.first_choice[states] - offsets[:-1], degree
+        )
+        mdp = Mdp(
+            first_choice=offsets,
+            delivered=np.array(targets[::2], np.int32),
+            lost=np.array(targets[1::2], np.int32),
+            coin=self.mdp.coin[choices],
+        )
+        product = replace(self, mdp=mdp, initial=0, state=states, edge=self.edge[choices])
+        return product, [bits for _, bits in found]
+
+
+@dataclass(frozen=True)
+class Components:
+    """Some end components of a process."""
+
+    process: Process
+    number: Integers  # by state; -1 if it is in none
+    is_inner: Mask  # by choice: it stays in its component
+
+    @property
+    def states(self) -> Mask:
+        return self.number >= 0
+
+    def visiting(self, states: Mask) -> Mask:
+        """Return the states of the components that contain one of `states`."""
+        return self.states & np.isin(self.number, self.number[states])
+
+    def taking(self, choices: Mask) -> Mask:
+        """Return the states of the components in which one of `choices` can recur."""
+        states = np.zeros(len(self.number), bool)
+        states[self.process.mdp.source[choices & self.is_inner]] = True
+        return self.visiting(states)

@@ -1,0 +1,148 @@
+"""Reduce the probability that a property is violated to that of reaching a set of states.
+
+With probability 1, a fair execution either stops in a terminal state, or stays in a fair end
+component and takes all of its choices forever. So the worst scheduler steers towards the violations
+among those, and the best one towards the others. Both can be fair on the way, since they need only
+finitely many steps. The cases are those of `liveness/properties.py`, with end components for SCCs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+
+import numpy as np
+
+from roamcheck.checker.engines.compiled.arrays import Mask
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.model.interface import Predicate, Property, PropertyKind
+from roamcheck.nodes.violation import Violation
+
+from .graph import EXCEPTION, OUT_OF_BOUNDS, UNEXPLORED, Components, Process
+
+
+@dataclass(frozen=True)
+class Objective:
+    """A property as sets of the states of a process."""
+
+    process: Process
+    bad: Mask  # the property is violated, or a fair scheduler can see to that
+    unknown: Mask  # what follows was not explored
+    find_good: Callable[[], Mask]
+    broken: Mask | None = None  # to have been there is a violation, whatever follows
+
+    @cached_property
+    def good(self) -> Mask:
+        """The states in which a fair scheduler can stay without a violation."""
+        return self.find_good()
+
+
+class Objectives:
+    """Makes the objectives of one process, which share its end components."""
+
+    def __init__(self, process: Process) -> None:
+        self.process = process
+        self.graph = process.graph
+        self.unknown = self.graph.only(UNEXPLORED, OUT_OF_BOUNDS, EXCEPTION)
+        self.all_choices = np.ones(len(process.edge), bool)
+
+    def of(self, prop: Property) -> Objective:
+        graph = self.graph
+        if prop.name == NO_EXCEPTION:  # a program's unretrieved exceptions show at quiescence
+            broken = graph.only(EXCEPTION) | graph.failing(prop.predicates, graph.quiescent)
+            return self.never(broken)
+        match prop.kind:
+            case PropertyKind.EVERY_STATE:
+                return self.never(graph.failing(prop.predicates, graph.explored))
+            case PropertyKind.QUIESCENT:
+                return self.never(graph.failing(prop.predicates, graph.quiescent))
+            case PropertyKind.RUN | PropertyKind.TERMINATION:
+                return self.terminates(prop)
+            case PropertyKind.EVENTUALLY_ALWAYS:
+                return self.eventually_always(prop)
+            case PropertyKind.LEADS_TO:
+                return self.leads_to(prop)
+        raise AssertionError(f"{prop.kind} is refused or skipped before the search")
+
+    @cached_property
+    def components(self) -> Components:
+        return self.process.fair_components(self.all_choices)
+
+    def components_avoiding(self, states: Mask) -> Components:
+        """Return the end components outside `states`, in which even the best scheduler may stay."""
+        if not self.graph.model.is_scenario and not np.any(states & self.components.states):
+            return self.components
+        return self.process.fair_components(self.process.choices_in(~states), forces_moves=True)
+
+    def ends_avoiding(self, states: Mask) -> Mask:
+        return self.graph.terminal & ~states | self.components_avoiding(states).states
+
+    def never(self, broken: Mask) -> Objective:
+        unknown = self.unknown & ~broken
+        return Objective(self.process, broken, unknown, lambda: self.ends_avoiding(broken), broken)
+
+    @cached_property
+    def spent(self) -> Mask:
+        """The states in which a scenario's environment has no move left; all of a network's."""
+        model = self.graph.model
+        has_moves = Violation("a move is left")
+        is_spent = Predicate(model.budget, lambda left: None if model.spent(left) else has_moves)
+        return self.graph.explored & ~self.graph.failing([is_spent], self.graph.explored)
+
+    @cached_property
+    def livelocks(self) -> Mask:
+        """The states of the fair end components that need no move of the environment."""
+        process = self.process
+        internal = process.fair_components(process.is_internal() & process.choices_in(self.spent))
+        return internal.visiting(~self.graph.terminal)
+
+    def terminates(self, prop: Property) -> Objective:
+        """Return the objective of ending once the moves are over, in a state without violation."""
+        graph = self.graph
+        is_over = self.spent if graph.model.is_scenario else graph.terminal
+        broken = graph.failing(prop.predicates, graph.quiescent & is_over)
+
+        def good() -> Mask:
+            components = self.components_avoiding(broken)
+            moves_forever = components.taking(~self.process.is_internal())
+            return graph.terminal & ~broken | moves_forever | components.visiting(~self.spent)
+
+        return Objective(self.process, broken | self.livelocks, self.unknown, good, broken)
+
+    def eventually_always(self, prop: Property) -> Objective:
+        graph = self.graph
+        failing = graph.failing(prop.predicates, graph.terminal | self.components.states)
+        bad = graph.terminal & failing | self.components.visiting(failing)
+        return Objective(self.process, bad, self.unknown, lambda: self.ends_avoiding(failing))
+
+    def leads_to(self, prop: Property) -> Objective:
+        """Return an objective on the product with the pairs whose goal is still awaited."""
+        graph = self.graph
+        recurrent = graph.terminal | self.components.states
+        # By state, with a bit for each pair: its premise holds, and its goal holds.
+        raised = np.zeros(graph.size, object)
+        met = np.zeros(graph.size, object)
+        pairs = 0
+        for premise, goal in zip(prop.predicates[::2], prop.predicates[1::2], strict=True):
+            if graph.failing([goal], recurrent).any():  # otherwise no execution can miss the goal
+                waiting = graph.failing([goal], graph.explored)
+                raised[waiting & ~graph.failing([premise], waiting)] += 1 << pairs
+                met[~waiting] += 1 << pairs
+                pairs += 1
+        if not pairs:
+            return self.never(np.zeros(graph.size, bool))
+        product, bits = self.process.remembering(raised.tolist(), met.tolist())
+        awaits = [np.array([each >> k & 1 for each in bits], bool) for k in range(pairs)]
+        terminal = graph.terminal[product.state]
+        bad = np.zeros(len(bits), bool)
+        for waiting in awaits:
+            bad |= terminal & waiting | product.fair_components(product.choices_in(waiting)).states
+
+        def good() -> Mask:
+            components = product.fair_components(np.ones(len(product.edge), bool))
+            meets_all = np.all([components.visiting(~waiting) for waiting in awaits], axis=0)
+            states: Mask = terminal & ~np.any(awaits, axis=0) | meets_all
+            return states
+
+        return Objective(product, bad, self.unknown[product.state], good)

@@ -1,0 +1,178 @@
+"""Explore the states of a lossy model in the order of the losses that it takes to reach them.
+
+Without a budget of losses, many models are infinite: think of a retry counter. In this order the
+unexplored part soon becomes too unlikely to matter. The search is the memoized one, with its tables
+and its native loop. Only the queue differs, and that it goes on after a handler has raised.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections import deque
+from collections.abc import Iterator, Sequence
+from time import monotonic
+
+from roamcheck.checker.engines.dispatch import Observer
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.engines.memoized.memo_tables import Case, Row, make_precondition
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
+from roamcheck.checker.liveness.graph import PRUNED
+from roamcheck.checker.verdicts.failures import is_handler_failure
+from roamcheck.model.interface import Disabled, Model, fire
+
+from .coins import NO_TOSS, Coins
+from .rates import Loss
+
+# Targets of edges that are no states. PRUNED is left for those outside the state constraint.
+RAISED = -2  # the step's handler raises
+HELD = -3  # a guard holds the step back, as an overdue event does the tick
+
+
+class LossSearch(MemoizedSearch):
+    """A search whose k-th row of `graph` has the edges of the state `expanded[k]`.
+
+    A *layer* is the states that need the same number of losses.
+    """
+
+    def __init__(self, model: Model, depth_limit: int | None) -> None:
+        super().__init__(model, max_states=None, max_depth=None, first=False)
+        self.depth_limit = depth_limit  # on the path by which a state was first reached
+        self.is_too_deep = False  # whether that left a state unexpanded
+        self.expanded = array("i")
+        self.is_active = bytearray()  # for each of `expanded`: a node's step leaves the state
+        self.layer = 0
+        self.next_report = 0.0  # the time at which progress is due
+        self.queue: deque[int] = deque()  # the rest of this layer
+        self.next_layer: dict[int, None] = {}  # it may list states that this layer reaches later
+        self.queued: set[int] = set()  # the states that have ever been in `queue`
+        self.exception: BaseException | None = None  # the first that a handler has raised
+        self.initial = [self.add_initial(k) for k in range(len(model.initial_states))]
+        self.queue += dict.fromkeys(i for i in self.initial if i != PRUNED)
+        self.queued.update(self.queue)
+
+    def add_initial(self, index: int) -> int:
+        row = self.encode(self.model.initial_states[index])
+        if row not in self.ids and self.admits(row):
+            self.add(row, origin=-1 - index, arrival=0)
+        return self.ids.get(row, PRUNED)
+
+    def check_state(self, i: int) -> None:
+        """Do nothing: the properties are evaluated on the whole graph at once."""
+
+    def index_invariants(self) -> None:
+        self.invariant_checks = self.checks_by_step(())
+
+    def depth(self, i: int) -> int:
+        return len(self.path(i)[1]) if self.states else 0
+
+    def prepare(self, losses: Sequence[Loss]) -> None:
+        """Set up the tables by step. It must be called again when the model has gained steps."""
+        self.coins = Coins(self.model, losses)
+        self.guards = {
+            index: precondition
+            for index, step in enumerate(self.model.steps)
+            if step.guards and (precondition := make_precondition(step))
+        }
+        self.prepare_loop()
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.queue and self.queued.issuperset(self.next_layer)
+
+    def explore_layer(self, max_states: int, observe: Observer | None) -> None:
+        """Expand states to the end of a layer, or until `max_states` have been expanded in all."""
+        if not self.queue:
+            self.layer += 1
+            self.queue += [i for i in self.next_layer if i not in self.queued]
+            self.queued.update(self.queue)
+            self.next_layer = {}
+        queue = self.queue
+        while queue and len(self.expanded) < max_states:
+            if (now := monotonic()) >= self.next_report:
+                self.report_progress(len(self.expanded), now - self.began, observe)
+                self.next_report = monotonic() + PROGRESS_INTERVAL
+            if self.depth_limit is None or self.depth(queue[0]) < self.depth_limit:
+                self.expand(queue[0])
+            else:
+                self.is_too_deep = True
+            queue.popleft()  # only now, so that a search that was stopped still has it queued
+
+    def expand(self, i: int) -> None:
+        self.current_step = -1  # the loop sets it if the exception is a step's
+        try:
+            steps, targets, is_active = self.inner_loop(i)
+        except Exception as error:
+            if self.current_step < 0 or not is_handler_failure(self.model, error):
+                raise
+            steps, targets, is_active = self.fire_past_exceptions(i)
+        queued = self.queued
+        is_loss = self.coins.is_loss
+        for k, target in enumerate(targets):
+            if target in queued:
+                continue
+            step = steps[k]
+            if target < 0:
+                guard = self.guards.get(step)
+                if guard is not None and self.is_pruned(guard, self.states[i]):
+                    targets[k] = HELD
+            elif not is_loss[step]:
+                queued.add(target)
+                self.queue.append(target)
+            elif target not in self.next_layer and self.is_tossed(step, steps):
+                self.next_layer[target] = None
+        self.graph.steps.extend(steps)
+        self.graph.targets.extend(targets)
+        self.graph.out.append(len(self.graph.steps))
+        self.is_active.append(is_active)
+        self.expanded.append(i)
+
+    def is_tossed(self, loss: int, enabled: list[int]) -> bool:
+        """Return whether the message that a step loses could be delivered instead."""
+        tosses = self.coins.toss
+        is_loss = self.coins.is_loss
+        toss = tosses[loss]
+        return toss != NO_TOSS and any(tosses[s] == toss and not is_loss[s] for s in enabled)
+
+    def fire_past_exceptions(self, i: int) -> tuple[list[int], list[int], bool]:
+        """Return the edges of state i like `fire_steps`, with RAISED for the steps that raise."""
+        steps, targets = [], []
+        for case in [*self.cases_in(self.states[i])]:
+            for step, after in self.outcomes(i, case):
+                self.fired[step] += after is not None
+                if after is None or isinstance(after, int):
+                    target = PRUNED if after is None else after
+                elif (target := self.ids.get(after, PRUNED)) == PRUNED:
+                    target = self.discover(after, i, step)
+                if target != i or not self.needs_effect[step]:
+                    steps.append(step)
+                    targets.append(target)
+        edges = zip(steps, targets, strict=True)
+        return steps, targets, any(self.is_node_step[step] and to != i for step, to in edges)
+
+    def outcomes(self, i: int, case: Case) -> Iterator[tuple[int, Row | int | None]]:
+        """Yield one action's enabled steps in state i, each with its successor, None or RAISED."""
+        row = self.states[i]
+        group = case[0].group
+        try:
+            yield from self.transitions(row, self.quiescent[i] > 0, [case])
+            return
+        except Exception as error:
+            self.record_exception(error)
+        failed = self.current_step
+        yield failed, RAISED
+        # The tables stop at the first outcome that raises, so the others run on the whole state.
+        for index in range(failed + 1, group.first + group.size):
+            try:
+                after = fire(self.model, self.model.steps[index], self.state(row))
+            except Exception as error:
+                self.record_exception(error)
+                yield index, RAISED
+            else:
+                if not isinstance(after, Disabled):
+                    yield index, self.encode(after)
+
+    def record_exception(self, error: Exception) -> None:
+        """Remember a handler's exception, and raise any other."""
+        if not is_handler_failure(self.model, error):
+            raise error
+        self.exception = self.exception or error

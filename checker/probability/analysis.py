@@ -152,7 +152,9 @@ class Run:
             NO_EXCEPTION, Property(NO_EXCEPTION, PropertyKind.EVERY_STATE, ())
         )
         # For each loss, by property. Every entry is sound at all times, so Ctrl-C can come at any.
-        self.table = [dict.fromkeys(self.properties, PropertyProbability()) for _ in analysis.losses]
+        self.table = [
+            dict.fromkeys(self.properties, PropertyProbability()) for _ in analysis.losses
+        ]
         self.estimates: Estimates | None = None
         self.stopped: str | None = None
         self.interrupted = False

@@ -36,7 +36,9 @@ def link_faults(net: Network, name: str) -> list[str]:
     budget = FaultBudget(net, name)
     verb = "lose" if name == "losses" else "duplicate"
     phrases = []
-    for key, count in budget.stated_limits().items() if budget.is_keyed and not budget.is_random else ():
+    for key, count in (
+        budget.stated_limits().items() if budget.is_keyed and not budget.is_random else ()
+    ):
         messages = at_most(count, "message", "messages")
         if len(key) == 2:
             phrases.append(f"{budget.place_text(key)} {verb}s {messages}")

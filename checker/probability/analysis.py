@@ -27,7 +27,7 @@ from roamcheck.nodes.errors import UsageError
 
 from .coins import keys_of, validate_loss
 from .rates import Loss
-from .result import PRECISION, ProbabilityResult, PropertyProbability
+from .result import NOTHING_KNOWN, PRECISION, ProbabilityResult
 from .search import LossSearch
 
 if TYPE_CHECKING:
@@ -152,9 +152,7 @@ class Run:
             NO_EXCEPTION, Property(NO_EXCEPTION, PropertyKind.EVERY_STATE, ())
         )
         # For each loss, by property. Every entry is sound at all times, so Ctrl-C can come at any.
-        self.table = [
-            dict.fromkeys(self.properties, PropertyProbability()) for _ in analysis.losses
-        ]
+        self.table = [dict.fromkeys(self.properties, NOTHING_KNOWN) for _ in analysis.losses]
         self.estimates: Estimates | None = None
         self.stopped: str | None = None
         self.interrupted = False
@@ -261,7 +259,7 @@ class Run:
         steps = budget or default_budget(stats, lockstep.model, lockstep.base_steps)
         self.audit = outcome(lockstep, lockstep.run(steps, min(2 * stats.depth + 10, MAX_LENGTH)))
         if self.audit.disagreement is not None:
-            self.table = [dict.fromkeys(row, PropertyProbability()) for row in self.table]
+            self.table = [dict.fromkeys(row, NOTHING_KNOWN) for row in self.table]
 
     @property
     def is_complete(self) -> bool:

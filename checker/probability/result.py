@@ -24,8 +24,8 @@ ASSUMES = "assumes: "  # begins that line of a system's heading
 class PropertyProbability:
     """Bounds on the least and the greatest probability of a violation, over fair schedulers."""
 
-    min_bounds: Interval = Interval(0.0, 1.0)
-    max_bounds: Interval = Interval(0.0, 1.0)
+    min_bounds: Interval
+    max_bounds: Interval
 
     @property
     def min(self) -> float:
@@ -51,6 +51,9 @@ class PropertyProbability:
             "max_bounds": [*self.max_bounds],
             "exact": self.is_exact,
         }
+
+
+NOTHING_KNOWN = PropertyProbability(Interval(0.0, 1.0), Interval(0.0, 1.0))
 
 
 @dataclass(frozen=True, kw_only=True)

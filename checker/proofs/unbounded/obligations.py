@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import cache
+from typing import Any
 
 import z3
+
+from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.pubsub.solver import Undecided
 
 from .invariant import INVARIANT, Condition, name_of
 from .protocol import STEPS
@@ -25,33 +31,76 @@ class Obligation:
     goal: z3.BoolRef
 
 
+@cache
+def holds(condition: Condition) -> z3.BoolRef:
+    """Return the formula that says that `condition` holds in `arbitrary_state()`."""
+    return formula(condition, arbitrary_state())
+
+
+def parameters(step: Step) -> list[Any]:
+    return nodes(*"abc"[: step.arity])
+
+
+def is_enabled(step: Step) -> z3.BoolRef:
+    brokers = parameters(step)
+    return z3.And(are_brokers(*brokers), formula(step.guard, arbitrary_state(), *brokers))
+
+
 def transitions(step: Step) -> Iterator[tuple[z3.BoolRef, State]]:
     """Yield the condition and the successor of each path of a step from `arbitrary_state()`.
 
     The step's brokers are `nodes("a", "b")`.
     """
     before = arbitrary_state()
-    brokers = nodes(*"abc"[: step.arity])
-    is_enabled = z3.And(are_brokers(*brokers), formula(step.guard, before, *brokers))
+    brokers = parameters(step)
+    guard = is_enabled(step)
     for condition, after in paths(lambda: step.after(before, *brokers)):
-        yield z3.And(is_enabled, condition), after
+        yield z3.And(guard, condition), after
 
 
 def preservation(
     steps: Sequence[Step] = STEPS, invariant: Sequence[Condition] = INVARIANT
 ) -> Iterator[Obligation]:
-    """Yield that each step preserves each conjunct of the invariant."""
-    conjuncts = [formula(conjunct, arbitrary_state()) for conjunct in invariant]
+    """Yield that each step preserves each conjunct of the invariant that it can affect."""
+    conjuncts = [holds(conjunct) for conjunct in invariant]
     for step in steps:
         cases = [(path, restater(after)) for path, after in transitions(step)]
         for conjunct, before in zip(invariant, conjuncts, strict=True):
-            goal = z3.And([z3.Implies(path, restate(before)) for path, restate in cases])
-            yield Obligation(f"{step.name} preserves: {name_of(conjunct)}", conjuncts, goal)
+            restated = [(path, restate(before)) for path, restate in cases]
+            goals = [z3.Implies(path, after) for path, after in restated if not after.eq(before)]
+            if goals:
+                name = f"{step.name} preserves: {name_of(conjunct)}"
+                yield Obligation(name, conjuncts, z3.And(goals))
 
 
-def decide(obligation: Obligation) -> z3.CheckSatResult:
+def decide(obligation: Obligation, seconds: float | None = None) -> z3.CheckSatResult:
     """Look for a counter-model. Only `unsat` proves the obligation."""
-    solver = z3.Solver()
-    solver.set(rlimit=RESOURCE_LIMIT)
+    solver = z3.SimpleSolver()  # the default solver takes longer to start than most goals need
+    solver.set(rlimit=RESOURCE_LIMIT, ctrl_c=False)
+    if seconds is not None:
+        solver.set(timeout=int(1000 * min(seconds, 86_400)) + 1)
     solver.add(AXIOM, *obligation.premises, z3.Not(obligation.goal))
     return solver.check()
+
+
+def discharge(
+    obligations: Iterable[Obligation],
+    deadline: float | None = None,
+    observe: Callable[[str], None] = lambda text: None,
+) -> int:
+    """Return the number of obligations. Raises Undecided unless Z3 confirms each of them.
+
+    `deadline` is a `time.monotonic()` value, and `observe` receives the name of each obligation.
+    """
+    count = 0
+    for obligation in obligations:
+        check_interrupt()
+        observe(obligation.name)
+        seconds = None if deadline is None else max(deadline - time.monotonic(), 0)
+        answer = decide(obligation, seconds)
+        if deadline is not None and time.monotonic() > deadline:
+            raise Undecided("out of time")
+        if answer != z3.unsat:
+            raise Undecided(f"Z3 answers {answer} for the obligation `{obligation.name}`")
+        count += 1
+    return count

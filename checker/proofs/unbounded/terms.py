@@ -20,7 +20,7 @@ Result = TypeVar("Result")
 
 NODE = z3.DeclareSort("Node")
 CONSTANTS = {LOST: z3.Const("lost", NODE), SUBSCRIBER: z3.Const("subscriber", NODE)}
-AXIOM = z3.Distinct(*CONSTANTS.values())
+AXIOM = z3.Distinct(*CONSTANTS.values(), z3.Const("some broker", NODE))
 
 
 def to_z3(value: object) -> z3.ExprRef:

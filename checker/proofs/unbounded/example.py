@@ -1,0 +1,62 @@
+"""A concrete run of the abstract protocol, which shows that nothing is proved vacuously.
+
+It starts in an initial state and takes every step, so the invariant and each guard have a model.
+It ends in a quiescent state with the subscriber attached, which is a model of the other premises.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import product
+
+from .invariant import broken_conjuncts
+from .protocol import STEPS, attach, change_filters, detach, fail_link, open_link, publish
+from .state import Node, State, Step
+from .theorems import is_initial
+
+Action = tuple[Step, tuple[Node, ...]]
+
+BROKERS = ("b1", "b2", "b3")
+# The protocol runs until it is quiescent after each group of moves.
+MOVES: tuple[tuple[Action, ...], ...] = (
+    ((attach, ("b1",)), (open_link, ("b2", "b1")), (open_link, ("b3", "b2"))),
+    (
+        (publish, ("b3",)),
+        (fail_link, ("b3", "b2")),
+        (open_link, ("b3", "b1")),
+        (detach, ("b1",)),
+        (attach, ("b2",)),
+        (change_filters, ()),
+    ),
+)
+SUMMARY = "a broker migrates and the subscriber moves while the event is in flight; it arrives once"
+
+
+def pending(state: State) -> Iterator[Action]:
+    """Yield the enabled steps of a concrete state, except the moves."""
+    for step in STEPS:
+        for brokers in product(state.brokers, repeat=step.arity):
+            if not step.is_move and step.guard(state, *brokers):
+                yield step, brokers
+
+
+def example_run() -> list[Action]:
+    """Execute the run from three brokers without links, and return its steps."""
+    state = State(BROKERS)
+    actions: list[Action] = []
+
+    def take(step: Step, brokers: tuple[Node, ...]) -> None:
+        assert step.guard(state, *brokers)
+        step.effect(state, *brokers)
+        assert not broken_conjuncts(state)
+        actions.append((step, brokers))
+
+    assert is_initial(state)
+    for group in MOVES:
+        for move in group:
+            take(*move)
+        while action := next(pending(state), None):
+            take(*action)
+    assert state.received == 1
+    assert {step for step, _ in actions} == set(STEPS)
+    return actions

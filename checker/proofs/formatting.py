@@ -1,16 +1,21 @@
-"""Format proof results and counterexamples to induction as text and as JSON."""
+"""Format proof results, their scope and counterexamples to induction as text and as JSON."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from roamcheck.checker.pubsub.presenter.changes import diff_states, format_slot
+from roamcheck.checker.text import plural
 from roamcheck.model.encoding import to_data
 from roamcheck.spec.messages import describe
 
 from .induction import LinkCounterexample, StepCounterexample
 from .prover import ALL_STRENGTHENINGS, EXCLUSIONS, Proof
+from .unbounded.example import SUMMARY, example_run
+from .unbounded.invariant import INVARIANT, name_of
+from .unbounded.theorems import ASSUMPTIONS
+from .unbounded.transfer import UnboundedProof
 from .witness import NoWitness, Witness
 
 
@@ -41,6 +46,37 @@ def format_counterexample(example: StepCounterexample | LinkCounterexample) -> I
     yield f"  fails   {example.violation}"
 
 
+def format_unbounded(proofs: Sequence[Proof]) -> Iterator[str]:
+    """Yield what was proved for any number of brokers, and what was only checked."""
+    attempts = [(proof, proof.unbounded) for proof in proofs if proof.unbounded is not None]
+    proved = [(proof, attempt) for proof, attempt in attempts if attempt.obstacle is None]
+    if proved:
+        yield ""
+        yield (
+            "PROVED with Z3, of an abstract protocol with one subscriber and one event, for any"
+            " number of brokers, links, moves and messages in flight:"
+        )
+        statements = {proof.property: attempt.theorem.statement for proof, attempt in proved}
+        yield from (f"  {name}: {statement}" for name, statement in statements.items())
+        yield "assuming that:"
+        yield from (f"  {assumption}" for assumption in ASSUMPTIONS)
+        steps = plural(len(example_run()), "step")
+        yield f"The assumptions can be satisfied: in a run of {steps}, {SUMMARY}."
+        yield ""
+        yield (
+            "CHECKED on small sizes, not proved: that the handlers follow the abstract protocol for"
+            " each subscriber and event. A fault that shows only in other scenarios is not caught."
+        )
+        for protocol, refinement in {p.protocol: a.refinement for p, a in proved}.items():
+            yield f"  {protocol}: {refinement.summary()}"
+    for protocol, mismatch in {p.protocol: a.refinement.mismatch for p, a in attempts}.items():
+        if mismatch is not None:
+            yield ""
+            first, *rest = mismatch.lines()
+            yield f"{protocol} departs from the abstract protocol {first}"
+            yield from rest
+
+
 def as_record(proof: Proof) -> dict[str, Any]:
     """Return the `--json` record of a proof. Everything except `seconds` is deterministic."""
     reached = proof.reached
@@ -52,7 +88,7 @@ def as_record(proof: Proof) -> dict[str, Any]:
         "property": proof.property,
         "verdict": proof.verdict,
         "why": proof.reason,
-        "strengthening": list(ALL_STRENGTHENINGS[proof.property]),
+        "strengthening": list(ALL_STRENGTHENINGS.get(proof.property) or map(name_of, INVARIANT)),
         "except": EXCLUSIONS.get(proof.property),
         "rests_on": list(proof.unproved_assumptions),
         "paths": proof.paths,
@@ -61,6 +97,20 @@ def as_record(proof: Proof) -> dict[str, Any]:
         "seconds": round(proof.seconds, 2),
         "counterexamples": [_counterexample_record(example) for example in proof.counterexamples],
         "explorer": None if reached is None else _witness_record(reached),
+        **({"unbounded": _unbounded_record(proof.unbounded)} if proof.unbounded else {}),
+    }
+
+
+def _unbounded_record(proof: UnboundedProof) -> dict[str, Any]:
+    """Return the `--json` record of a proof for any number of brokers."""
+    return {
+        "proved": proof.obstacle is None,
+        "why": proof.obstacle,
+        "statement": proof.theorem.statement,
+        "assumptions": list(ASSUMPTIONS),
+        "example_run": [f"{step.name}({', '.join(brokers)})" for step, brokers in example_run()],
+        "obligations": proof.obligations,
+        "refinement": proof.refinement.to_json(),
     }
 
 

@@ -3,6 +3,9 @@
 A counterexample to induction may start in a state that no execution reaches. So it gives the
 verdict `violated` only if `witness.py` also finds an execution, and otherwise `not-inductive`.
 
+For `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They are about an abstract
+protocol, and are reported only for handlers that follow it in the scenarios that are checked.
+
 An induction depends on a protocol's handlers and on the readings that they read, not on its name.
 The prover records which readings were read, and reuses the result wherever those agree.
 """
@@ -12,7 +15,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields
-from functools import partial
+from functools import cache, partial
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
 from roamcheck.checker.pubsub.solver import Undecided
@@ -20,7 +23,7 @@ from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, 
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
-from roamcheck.spec.readings import NAMED_SETS, Readings
+from roamcheck.spec.readings import NAMED_SETS, REPAIRED, Readings
 from roamcheck.spec.state import Broker
 
 from . import arrow_links, next_hops
@@ -38,8 +41,11 @@ from .induction import (
 )
 from .next_hops import NO_HOP_CYCLE
 from .symbolic import Oracle
+from .unbounded.scenarios import why_too_faulty
+from .unbounded.theorems import THEOREMS
+from .unbounded.transfer import Transfer, UnboundedProof
 from .universe import Universe, universes
-from .witness import NoWitness, Witness, find_witness
+from .witness import NoWitness, Witness, find_witness, find_witnesses
 
 PROVED = "proved"
 VIOLATED = "violated"
@@ -47,7 +53,8 @@ NOT_INDUCTIVE = "not-inductive"
 UNKNOWN = "unknown"
 NOT_APPLICABLE = "not-applicable"
 ARROW = "arrow"
-PROVABLE = (*LOCAL_PROPERTIES, ARROW, NO_HOP_CYCLE)
+PROVABLE = (*LOCAL_PROPERTIES, ARROW, NO_HOP_CYCLE)  # tried for every protocol
+SELECTABLE = tuple(dict.fromkeys((*PROVABLE, *THEOREMS)))  # tried for mft-pubsub-r
 ALL_STRENGTHENINGS = {
     **STRENGTHENING,
     ARROW: arrow_links.STRENGTHENING,
@@ -80,6 +87,7 @@ class Proof:
     reused_from: str = ""
     seconds: float = 0.0
     mutant: str | None = None
+    unbounded: UnboundedProof | None = None
 
 
 @dataclass
@@ -97,29 +105,38 @@ class Prover:
 
     A reading is an interpretation of ambiguous pseudocode. `mutant` names a fault to inject into
     the algorithms, and `observe` receives progress messages. With a `variant`, the prover is for
-    that alone, so that no result about another protocol is reused.
+    that alone, so that no result about another protocol is reused. `all_scenarios` widens the
+    comparison of the handlers with the abstract protocol.
     """
 
     mutant: str | None = None
     deadline: float | None = None  # a time.monotonic() value
     observe: Callable[[str], None] = lambda text: None
     variant: Variant | None = None
+    all_scenarios: bool = False
     _cache: dict[tuple[object, ...], list[_CachedInduction]] = field(default_factory=dict)
 
     def of_variant(self, variant: Variant) -> Prover:
         """Return a prover with the same settings, which knows no earlier result."""
-        return Prover(self.mutant, self.deadline, self.observe, variant)
+        return Prover(self.mutant, self.deadline, self.observe, variant, self.all_scenarios)
 
     def prove(
-        self, protocol: str, readings: Readings, label: str, names: Sequence[str] = PROVABLE
+        self, protocol: str, readings: Readings, label: str, names: Sequence[str] | None = None
     ) -> Iterator[Proof]:
-        """Yield a result for each property in `names`, in the order of `PROVABLE`.
+        """Yield a result for each property in `names`, in the order of `SELECTABLE`.
 
         `label` is the name of `readings` to show in the results.
         """
         definition = KNOWN_PROTOCOLS[protocol]
         assert self.variant is None or self.variant.base == protocol
-        for name in PROVABLE:
+        if names is None:
+            names = SELECTABLE if protocol == REPAIRED else PROVABLE
+        transfer = Transfer(
+            readings, self.variant, self.mutant, self.all_scenarios, self.deadline, self.observe
+        )
+        theorems = [name for name in THEOREMS if name in names]
+        witnesses = cache(partial(self._search_within_assumptions, theorems, readings))
+        for name in SELECTABLE:
             if name not in names:
                 continue
             obstacle = why_not_applicable(name, definition) or why_readings_unsupported(
@@ -138,8 +155,66 @@ class Prover:
                 mutant=self.mutant,
             )
             if obstacle is None:
-                self._prove_property(proof, definition, readings)
+                started = time.monotonic()
+                if name in PROVABLE:
+                    self._prove_property(proof, definition, readings)
+                if name in THEOREMS and not proof.counterexamples:
+                    self._prove_for_any_size(proof, transfer, witnesses)
+                proof.seconds = time.monotonic() - started
             yield proof
+
+    def _prove_for_any_size(
+        self,
+        proof: Proof,
+        transfer: Transfer,
+        witnesses: Callable[[], Mapping[str, Witness | NoWitness]],
+    ) -> None:
+        """Add the proof about the abstract protocol, and settle the verdict.
+
+        `arrow` also has a bounded proof of the handlers themselves. Either is enough for PROVED,
+        and the reason says if the other is missing.
+        """
+        unbounded = proof.unbounded = transfer.prove(THEOREMS[proof.property])
+        mismatch = unbounded.refinement.mismatch
+        is_modified = self.variant or self.mutant or transfer.readings.removed
+        try:
+            # Modified handlers are searched even if they pass: a property that fails only outside
+            # the abstraction, such as for a new subscriber, must not be called proved.
+            reached = witnesses()[proof.property] if mismatch or is_modified else None
+        except Undecided as error:
+            reached = None
+            unbounded.obstacle = unbounded.obstacle or str(error)
+        if isinstance(reached, Witness):
+            unbounded.obstacle = unbounded.obstacle or "the handlers violate the property"
+            proof.verdict = VIOLATED
+            proof.reason = ""
+            proof.reached = reached
+        elif unbounded.obstacle is None:
+            if proof.verdict == UNKNOWN:
+                proof.reason = f"only for subscribers that all brokers know: {proof.reason}"
+            else:
+                proof.reason = unbounded.theorem.caveat
+            proof.verdict = PROVED
+        elif proof.verdict == PROVED:
+            proof.reason = f"only for up to five brokers: {unbounded.obstacle}"
+        else:
+            proof.verdict = UNKNOWN
+            proof.reason = unbounded.obstacle
+            proof.reached = reached
+
+    def _search_within_assumptions(
+        self, names: Sequence[str], readings: Readings
+    ) -> Mapping[str, Witness | NoWitness]:
+        """Search for violations, without the faults under which the original has them too."""
+        return find_witnesses(
+            names,
+            protocol=self.variant or REPAIRED,
+            readings=readings,
+            mutant=self.mutant,
+            deadline=self.deadline,
+            observe=lambda text: self.observe(f"exploring {text}"),
+            why_skipped=why_too_faulty,
+        )
 
     def _prove_property(self, proof: Proof, definition: Protocol, readings: Readings) -> None:
         """Run the induction for `proof.property`, and fill in the verdict and its evidence.
@@ -147,7 +222,6 @@ class Prover:
         A counterexample to induction may start in an unreachable state. So the verdict is VIOLATED
         only if a search also finds an execution, and otherwise NOT_INDUCTIVE.
         """
-        started = time.monotonic()
         # These properties share one induction, whose result is cached.
         structural = tuple(
             name for name in STRUCTURAL_PROPERTIES if why_not_applicable(name, definition) is None
@@ -180,7 +254,6 @@ class Prover:
                 record_results(proof, results)  # keep the partial results
             proof.verdict = NOT_INDUCTIVE if proof.counterexamples else UNKNOWN
             proof.reason = str(error)
-        proof.seconds = time.monotonic() - started
 
     def _induction(
         self,
@@ -274,8 +347,9 @@ class Prover:
 
 def why_not_applicable(name: str, protocol: Protocol) -> str | None:
     """Return why the property cannot be proved for this protocol, or None if it can."""
-    # The proof of `arrow` is the only one that models a subclass of `Broker`.
-    if protocol.broker is not Broker and name != ARROW:
+    if name not in PROVABLE and protocol.name != REPAIRED:
+        return f"it has a proof only for {REPAIRED}"
+    if protocol.broker is not Broker and name not in THEOREMS:
         return f"the proof does not model the extra broker state of {protocol.name}"
     if name in PROPERTIES:
         return not_applicable(PROPERTIES[name], protocol)
@@ -287,8 +361,8 @@ def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     """Return why the proof of property `name` does not cover `readings` (interpretations of
     ambiguous pseudocode, and protocol options), or None if it does.
 
-    The proof of `arrow` (neighbours agree on a subscriber's direction) models plain links, without
-    the optional layers against message loss, `acknowledged_links` and `custody`.
+    The proofs of `mft-pubsub-r` model plain links, without the optional layers against message
+    loss, `acknowledged_links` and `custody`.
     """
     # No proof models other ways of matching events or of replaying missed ones.
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
@@ -296,7 +370,7 @@ def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     layers = [
         layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
     ]
-    if name == ARROW and layers:
+    if name in THEOREMS and layers:
         return f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
     return None
 

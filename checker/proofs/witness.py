@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from types import ModuleType
@@ -68,32 +68,48 @@ def find_witness(
     `mutant` names a fault to inject. `deadline` is a `time.monotonic()` value, after which
     Undecided is raised. `observe` receives the name of each scenario before it is searched.
     """
+    return find_witnesses((name,), protocol, readings, mutant, deadline, observe)[name]
+
+
+def find_witnesses(
+    names: Sequence[str],
+    protocol: str | Variant,
+    readings: Readings,
+    mutant: str | None,
+    deadline: float | None,
+    observe: Callable[[str], None],
+    why_skipped: Callable[[ScenarioConfig], str | None] = lambda config: None,
+) -> dict[str, Witness | NoWitness]:
+    """Do what `find_witness` does for several properties, in one search of each scenario."""
+    found: dict[str, Witness] = {}
     scenarios = states = 0
     for scenario in scenarios_by_size():
-        # MONOTONE (timestamps never decrease) is not in the registry, and has its own search.
-        properties = (name,) if name in PROPERTIES else ()
+        wanted = tuple(name for name in names if name not in found)
+        if not wanted:
+            break
         config = make_config(
             scenario,
             protocol=protocol,
             readings="printed",
             reading=readings.as_dict(),
-            properties=properties,
+            # MONOTONE (timestamps never decrease) is not in the registry, and has its own search.
+            properties=tuple(name for name in wanted if name in PROPERTIES),
             world="ideal",
         )
-        if config.why_not_applicable():
+        if config.why_not_applicable() or why_skipped(config):
             continue
         if deadline is not None and time.monotonic() > deadline:
             raise Undecided("out of time")
         observe(scenario.name)
-        if name == MONOTONE:
+        if wanted == (MONOTONE,):
             witness, explored = find_timestamp_decrease(config, mutant)
+            found |= {MONOTONE: witness} if witness else {}
         else:
-            witness, explored = find_state_violation(name, config, mutant)
+            witnesses, explored = find_state_violations(config, mutant)
+            found |= witnesses
         scenarios += 1
         states += explored
-        if witness is not None:
-            return witness
-    return NoWitness(scenarios, states, MAX_STATES)
+    return {name: found.get(name) or NoWitness(scenarios, states, MAX_STATES) for name in names}
 
 
 @cache
@@ -108,18 +124,23 @@ def scenarios_by_size() -> tuple[Scenario, ...]:
     )
 
 
-def find_state_violation(
-    name: str, config: ScenarioConfig, mutant: str | None
-) -> tuple[Witness | None, int]:
-    """Return any violation of a state property or raising step, and the number of states."""
+def find_state_violations(
+    config: ScenarioConfig, mutant: str | None
+) -> tuple[dict[str, Witness], int]:
+    """Return a violation or raising step for each property that has one, and the states seen."""
     system = scenario_system(config, mutant=mutant)
-    result = check_system(system, options=EngineOptions(max_states=MAX_STATES, first=True))
-    # `failure` is a step that raised an exception, which counts against any property.
-    trace = result.traces.get(name) or (result.failure.trace if result.failure else None)
-    if trace is None or trace.violation is None:
-        return None, result.stats.states
-    reached = Witness(config.scenario.name, config.assume.radio, trace.length, trace.violation)
-    return reached, result.stats.states
+    options = EngineOptions(max_states=MAX_STATES, first=len(config.properties) == 1)
+    result = check_system(system, options=options)
+    if result.stats.interrupted:
+        raise KeyboardInterrupt
+    found = {}
+    for name in config.properties:
+        # `failure` is a step that raised an exception, which counts against any property.
+        trace = result.traces.get(name) or (result.failure.trace if result.failure else None)
+        if trace is not None and trace.violation is not None:
+            scenario = config.scenario.name
+            found[name] = Witness(scenario, config.assume.radio, trace.length, trace.violation)
+    return found, result.stats.states
 
 
 def find_timestamp_decrease(

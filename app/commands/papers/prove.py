@@ -29,6 +29,7 @@ class ProveOptions(TypedDict):
     readings: str
     reading: tuple[str, ...]
     mutant: str | None
+    all_scenarios: bool
     timeout: float
 
 
@@ -60,6 +61,12 @@ class ProveOptions(TypedDict):
     help="Inject a bug into the algorithms (see `roamcheck list mutants`).",
 )
 @click.option(
+    "--all-scenarios",
+    is_flag=True,
+    help="Compare mft-pubsub-r with its abstract protocol in every bundled and enumerated scenario"
+    " (minutes), not only in a selection.",
+)
+@click.option(
     "--timeout",
     type=click.FloatRange(min=0, min_open=True),
     default=300.0,
@@ -87,11 +94,15 @@ def prove(
     The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
     timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
 
+    For mft-pubsub-r, arrow, no-duplicate, delivered and the convergence of routing are proved for
+    any number of brokers. That proof is about an abstract protocol, with which the handlers are
+    compared in small scenarios.
+
     If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.
 
-    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, or out of time),
-    130 interrupted.
+    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, unlike the
+    abstract protocol, or out of time), 130 interrupted.
     """
     lines = report.JsonLines(json_to)
     try:
@@ -116,13 +127,15 @@ def prove_all(
 ) -> ExitCode:
     """Prove and report the selected properties of each protocol. Raises UsageError."""
     from roamcheck.checker.proofs import formatting, prover
+    from roamcheck.checker.proofs.unbounded.theorems import THEOREMS
     from roamcheck.checker.pubsub.config import split_protocol
+    from roamcheck.spec.readings import REPAIRED
 
     for name in options["properties"]:
-        if name not in prover.PROVABLE:
+        if name not in prover.SELECTABLE:
             raise UsageError(
                 f"--property: no proof is available for {name!r}; choose from"
-                f" {', '.join(prover.PROVABLE)}"
+                f" {', '.join(prover.SELECTABLE)}"
             )
     values = parse_assignments(options["reading"], "--reading")
     # Each protocol with its readings (interpretations of ambiguous passages) and their label.
@@ -132,19 +145,25 @@ def prove_all(
         (name, variant, *prover.select_readings(options["readings"], values, name))
         for name, variant in chosen
     ]
+    names = options["properties"] or None
+    has_theorem = names is None or not THEOREMS.keys().isdisjoint(names)
+    if not has_theorem or REPAIRED not in [name for name, _ in chosen]:
+        warn_unused(["all_scenarios"], "without a proof for any number of brokers")
     started = time.monotonic()
     proofs = []
     interrupted = False
     with report.status() as observe:
-        # The second argument is the deadline, which all proofs share.
-        shared = prover.Prover(options["mutant"], started + options["timeout"], observe)
+        shared = prover.Prover(
+            mutant=options["mutant"],
+            deadline=started + options["timeout"],
+            observe=observe,
+            all_scenarios=options["all_scenarios"],
+        )
         try:
             with defer_interrupts():
                 for protocol, variant, readings, label in targets:
                     engine = shared if variant is None else shared.of_variant(variant)
-                    for proof in engine.prove(
-                        protocol, readings, label, options["properties"] or prover.PROVABLE
-                    ):
+                    for proof in engine.prove(protocol, readings, label, names):
                         proofs.append(proof)
                         lines.add(formatting.as_record(proof))
         except KeyboardInterrupt:
@@ -178,49 +197,39 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
     invariants that make a property inductive. `seconds` is the total time.
     """
     from roamcheck.checker.proofs import arrow_links, next_hops
-    from roamcheck.checker.proofs.formatting import format_counterexample
+    from roamcheck.checker.proofs.formatting import format_counterexample, format_unbounded
     from roamcheck.checker.proofs.induction import LINK_ASSUMPTION
     from roamcheck.checker.proofs.next_hops import NO_HOP_CYCLE
     from roamcheck.checker.proofs.prover import ALL_STRENGTHENINGS, ARROW, EXCLUSIONS
     from roamcheck.checker.proofs.universe import SCOPE
 
-    rows = [
-        [
-            p.protocol,
-            p.label,
-            p.property,
-            p.verdict,
-            f"{p.paths:,}" if p.paths else "",
-            f"{p.seconds:.1f}",
-            verdict_details(p),
-        ]
-        for p in proofs
-    ]
-    report.table(("protocol", "readings", "property", "verdict", "paths", "s", "details"), rows)
-    attempted = dict.fromkeys(p.property for p in proofs if p.verdict != "not-applicable")
+    attempts = [p for p in proofs if p.verdict != "not-applicable"]
+    print_verdicts(proofs)
+    if not attempts:
+        return
+    report.say(f"{seconds:.1f} s in total")
+    report.paragraphs(format_unbounded(attempts))
+    # The rest is about the proofs that execute the handlers themselves.
+    attempted = dict.fromkeys(p.property for p in attempts if p.paths)
+    if attempted:
+        report.prose(
+            "\nfor the handlers themselves, `proved` means: for runs of any length, within the"
+            " scope below"
+        )
     # These two properties have scopes of their own. All the others ("local") share one.
     link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
     local = ", ".join(name for name in attempted if name not in link_scopes)
-    if not attempted:
-        return
-    report.say(
-        f"{seconds:.1f} s in total\n\n`proved` means: for runs of any length, within the scope"
-        " below"
-    )
     scopes: dict[str, Sequence[str]] = {local: (*SCOPE, LINK_ASSUMPTION)} if local else {}
     scopes |= {name: scope for name, scope in link_scopes.items() if name in attempted}
     for name, scope in scopes.items():
-        report.say(f"scope of {name}:")
-        for line in scope:
-            report.say(f"  {line}")
+        report.paragraphs([f"scope of {name}:", *(f"  {line}" for line in scope)])
     if any("+" in p.protocol for p in proofs):
         report.say("a variant is assumed to treat all brokers alike, and all subscribers")
     for name in attempted:
         report.say(f"{name} is strengthened by:")
-        for line in ALL_STRENGTHENINGS[name]:
-            report.say(f"  {line}")
+        report.paragraphs(f"  {line}" for line in ALL_STRENGTHENINGS[name])
         if name in EXCLUSIONS:
-            report.say(f"  not covered: {EXCLUSIONS[name]}")
+            report.prose(f"  not covered: {EXCLUSIONS[name]}")
     for p in proofs:
         for example in p.counterexamples:
             report.say(
@@ -229,6 +238,25 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
             )
             for line in format_counterexample(example):
                 report.say(line)
+
+
+def print_verdicts(proofs: Sequence[Proof]) -> None:
+    """Print a row for each attempt, and then the properties that do not apply, by reason."""
+    rows = []
+    skipped: dict[tuple[str, str], list[str]] = {}
+    for p in proofs:
+        if p.verdict == "not-applicable":
+            skipped.setdefault((p.protocol, p.reason), []).append(p.property)
+        else:
+            paths = f"{p.paths:,}" if p.paths else ""
+            seconds = f"{p.seconds:.1f}"
+            rows.append(
+                [p.protocol, p.label, p.property, p.verdict, paths, seconds, verdict_details(p)]
+            )
+    if rows:
+        report.table(("protocol", "readings", "property", "verdict", "paths", "s", "details"), rows)
+    for (protocol, reason), names in skipped.items():
+        report.prose(f"not-applicable to {protocol}: {', '.join(names)} ({reason})")
 
 
 def verdict_details(proof: Proof) -> str:

@@ -90,10 +90,15 @@ def known_subscribers(scenario: Scenario) -> list[SubscriberId]:
 
 def why_skipped(config: ScenarioConfig) -> str | None:
     """Return why the scenario is outside the assumptions or too large, or None."""
+    if not known_subscribers(config.scenario):
+        return "no subscriber is known to all brokers at the start"
+    return why_too_faulty(config) or ("too large" if config.scenario.name in TOO_LARGE else None)
+
+
+def why_too_faulty(config: ScenarioConfig) -> str | None:
+    """Return the fault of the scenario that the assumptions exclude, or None."""
     scenario = config.scenario
     free = scenario.free
-    if not known_subscribers(scenario):
-        return "no subscriber is known to all brokers at the start"
     if config.assume.radio != "reliable" or config.assume.in_flight != "returned":
         return "messages can be lost"
     if free.volatile_crashes or any(move.state == "volatile" for move in scenario.moves):
@@ -104,4 +109,4 @@ def why_skipped(config: ScenarioConfig) -> str | None:
         can_recover = free.link_changes or any(move.do == "link-up" for move in scenario.moves)
         if can_recover and config.readings.short_break != "migrates":
             return "a link can come back without a BMIG"
-    return "too large" if scenario.name in TOO_LARGE else None
+    return None

@@ -147,7 +147,7 @@ THEOREMS = {
         "at quiescence, each next hop in the subscriber's component follows the path to it. That"
         " the brokers then have its current filters is not proved, only checked",
         (CONVERGES,),
-        caveat="next hops only",
+        caveat="routes only",
     ),
     "no-routing-loop": Theorem(
         "at quiescence, following the next hops in that component leads to the subscriber",

@@ -33,6 +33,7 @@ MEANINGS = {
     "link": "{0} has a link to {1}",
     "half_open": "{0} has yet to notice that its link to {1} failed",
     "attached": "{s} is attached to {0}",
+    "mig": "a MIG from {s} to {0} is in flight",
     "deserted": "{0} has yet to notice that {s} left",
     "sequence_number": "sequence number of {s}",
     "arrival": "number with which {s} attached to {0}",
@@ -92,9 +93,9 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
         for channel in [channel for channel in table if state.half_open[channel]]:
             del table[channel]
     # Nor can a MIG to a broker that has crashed.
-    for i in [*state.arrival]:
-        if not state.attached[i] and state.next_hop[i] != SUBSCRIBER:
-            del state.arrival[i]
+    for i in [i for i in state.mig if not state.attached[i]]:
+        del state.mig[i]
+        state.arrival[i] = 1
     return state
 
 
@@ -129,7 +130,8 @@ class View:
             case (i, self.subscriber):
                 found = [Fact("last_hop", i, self.copies(self.subscriber, value))]
             case (self.subscriber, i):
-                found = [Fact("arrival", i, m.t) for m in value if isinstance(m, Mig)]
+                numbers = [message.t for message in value if isinstance(message, Mig)]
+                found = [Fact("mig", i, len(numbers)), *(Fact("arrival", i, t) for t in numbers)]
             # These flag a failure that i has not noticed. They cancel i's own fact about the link.
             case ("fallen", i, z) if value and i in brokers and z in brokers:
                 found = [Fact("half_open", (i, z)), Fact("link", (i, z), -1)]

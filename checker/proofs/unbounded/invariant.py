@@ -77,6 +77,13 @@ def home_believes_attached(state: State) -> bool:
     return state.every(lambda x: believes_attached(state, x) or state.next_hop[x] != SUBSCRIBER)
 
 
+def attached_broker_is_home(state: State) -> bool:
+    # Or its MIG is on the way. If it ever yielded, no message would make it the home again.
+    return state.every(
+        lambda x: state.mig[x] == (state.attached[x] and state.next_hop[x] != SUBSCRIBER)
+    )
+
+
 def numbers_were_issued(state: State) -> bool:
     newest = state.sequence_number
     return (
@@ -162,6 +169,7 @@ INVARIANT: tuple[Condition, ...] = (
     one_bmig_per_link,
     one_attachment,
     home_believes_attached,
+    attached_broker_is_home,
     numbers_were_issued,
     attachment_has_newest_number,
     attachments_have_distinct_numbers,

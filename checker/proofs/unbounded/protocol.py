@@ -89,8 +89,9 @@ def receive_bmig(state: State, z: Node, i: Node) -> None:  # l.83
     state.bmig_o[z, i] = False
 
 
-@when(lambda state, i: state.attached[i] and state.next_hop[i] != SUBSCRIBER)
+@when(lambda state, i: state.mig[i])
 def receive_mig(state: State, i: Node) -> None:  # l.33
+    state.mig[i] = False
     turn(state, i, SUBSCRIBER, state.arrival[i])  # l.35
 
 
@@ -169,7 +170,8 @@ def fail_link(state: State, i: Node, z: Node) -> None:
 
 @when(may_attach, is_move=True)
 def attach(state: State, i: Node) -> None:
-    state.attached[i] = True  # its MIG is in flight until i points at it
+    state.attached[i] = True
+    state.mig[i] = True
     state.sequence_number += 1
     state.arrival[i] = state.sequence_number
 
@@ -183,8 +185,9 @@ def change_filters(state: State) -> None:
 def detach(state: State, i: Node) -> None:
     state.attached[i] = False
     state.deserted[i] = True
-    if state.next_hop[i] != SUBSCRIBER:
-        state.arrival[i] = 1  # the MIG is lost
+    if state.mig[i]:  # it is lost
+        state.mig[i] = False
+        state.arrival[i] = 1
 
 
 STEPS = (

@@ -61,6 +61,7 @@ class State:
     link: Table[Pair, bool] = variable(False, 2)  # it is up, whatever its ends believe
     half_open: Table[Pair, bool] = variable(False, 2)  # it failed, and the sender has yet to notice
     attached: Table[Node, bool] = variable(False, 1)  # s has a link to this broker
+    mig: Table[Node, bool] = variable(False, 1)  # a MIG from s is in flight to this broker
     deserted: Table[Node, bool] = variable(False, 1)  # s left, and the broker has yet to notice
     sequence_number: int = variable(1)  # of the last message that s sent
     next_hop: Table[Node, Node] = variable(LOST, 1)  # P(s)

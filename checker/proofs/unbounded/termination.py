@@ -110,7 +110,7 @@ WORK = (
     Work(lambda state, x: state.returned[x]),
     Work(lambda state, x, y: state.turns[x, y], turn_rank),
     Work(has_bmig),
-    Work(lambda state, x: state.attached[x] and state.next_hop[x] != SUBSCRIBER),  # a MIG
+    Work(lambda state, x: state.mig[x]),
     Work(lambda state, x: state.deserted[x]),
     Work(lambda state, x, y: state.half_open[x, y]),
 )

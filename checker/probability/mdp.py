@@ -169,7 +169,8 @@ def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
     first, source, is_kept = mdp.first_choice.data, mdp.source.data, kept.data
     delivered, lost = mdp.delivered.data, mdp.lost.data
 
-    def closure(start: int, limit: int) -> set[int] | None:
+    def explore(start: int, limit: int) -> set[int]:
+        """Return the states that `start` reaches, or more than `limit` of them."""
         found = {start}
         queue = [start]
         for state in queue:
@@ -180,28 +181,34 @@ def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
                             found.add(target)
                             queue.append(target)
             if len(queue) > limit:
-                return None
+                break
         return found
 
     waiting: list[list[int]] = [changed, *([] for _ in SEARCH_LIMITS)]  # by limit
     is_closed = bytearray(mdp.states)
     allowance = mdp.states
     level = 0
+    too_large: set[int] = set()  # met by a search that failed at this level; others would fail too
     while level < len(SEARCH_LIMITS) and allowance > 0:
         if not waiting[level]:
             level += 1
+            too_large = set()
         elif is_closed[start := waiting[level].pop()]:
             continue
-        elif (closed := closure(start, SEARCH_LIMITS[level])) is None:
+        elif start in too_large:
             waiting[level + 1].append(start)
-            allowance -= SEARCH_LIMITS[level]
+        elif len(found := explore(start, SEARCH_LIMITS[level])) > SEARCH_LIMITS[level]:
+            waiting[level + 1].append(start)
+            too_large |= found
+            allowance -= len(found)
         else:
-            allowance += 16 * len(closed)
+            allowance += 16 * len(found)
             level = 0
-            for state in closed:
+            too_large = set()
+            for state in found:
                 is_closed[state] = True
                 for choice in entering[first_entering[state] : first_entering[state + 1]]:
-                    if is_kept[choice] and source[choice] not in closed:
+                    if is_kept[choice] and source[choice] not in found:
                         is_kept[choice] = False
                         waiting[0].append(source[choice])
 

@@ -1,8 +1,203 @@
-"""Solve an SCC on which interval iteration is too slow."""
+"""Solve an SCC that is left too rarely for interval iteration, by policy iteration.
 
-from .iteration import Bounds
+A policy fixes one choice in each state. Its value, from `elimination.py`, bounds the optimum from
+one side. The other side needs a proof that no policy is better, and it is not enough that no choice
+looks better: a gain below the rounding error may be collected 1e18 times before the SCC is left.
+
+So each state with several choices pays a tiny bonus, and the policy is improved until every other
+choice is worse than its value with bonuses, by more than the error of that value. No Bellman step
+then improves on this value, so it bounds the optimum. The bonus must be well above the rounding
+error, yet add up to less than the tolerance. The numbers are decimals with as many digits as that
+takes; they also do not underflow.
+
+A least probability is found as the greatest of its negation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal, localcontext
+from itertools import pairwise
+
+import numpy as np
+
+from roamcheck.checker.engines.collector import gc_disabled
+
+from .elimination import Budget, EliminatedChain, OutOfWork
+from .iteration import NEGLIGIBLE, ROUNDING, UNDERFLOW, Bounds
+
+FIRST_DIGITS = 57  # three machine words
+MOST_DIGITS = 4000
+LOST_DIGITS = 15  # to rounding in an elimination; enough for 1e12 units of work
+# The budget of an SCC: a fixed part, and a part for each choice.
+WORK = 20_000_000
+WORK_PER_CHOICE = 100
+
+ZERO = Decimal(0)
+
+Choice = tuple[int, int, float]  # the successor on delivery, that on loss, and the rate of loss
 
 
 def solve_scc(bounds: Bounds, scc: int) -> bool:
-    """Tighten the bounds of an SCC, and return whether that is all that can be done."""
-    return False
+    """Tighten the bounds of an SCC. Return False if that ran out of work or digits."""
+    unbounded = Context(prec=FIRST_DIGITS, Emin=MIN_EMIN, Emax=MAX_EMAX)
+    with localcontext(unbounded) as context, gc_disabled(may_collect=False):
+        try:
+            return _PolicyIteration(bounds, bounds.states(scc), context).run()
+        except OutOfWork:
+            return False
+
+
+class _PolicyIteration:
+    """The SCC's states are numbered from 0, followed by its exits: the states it leads to."""
+
+    def __init__(self, bounds: Bounds, states: range, context: Context) -> None:
+        self.bounds = bounds
+        self.states = states
+        self.context = context
+        self.sign = 1 if bounds.maximize else -1
+        self.entries = np.flatnonzero(bounds.is_entry[states.start : states.stop])
+
+        first = bounds.mdp.first_choice[states.start : states.stop + 1]
+        span = slice(first[0], first[-1])
+        rate = bounds.rate[span]
+        targets = np.array([bounds.mdp.delivered[span], bounds.mdp.lost[span]])
+        is_exit = targets < states.start
+        exits, exit_numbers = np.unique(targets[is_exit], return_inverse=True)
+        local = targets - states.start
+        local[is_exit] = len(states) + exit_numbers
+
+        worst, best = (bounds.lower, bounds.upper)[:: self.sign]
+        self.worst_exits = list(map(Decimal, (self.sign * worst[exits]).tolist()))
+        self.best_exits = list(map(Decimal, (self.sign * best[exits]).tolist()))
+
+        # Start from the choices that interval iteration has found best so far.
+        scores = self.sign * ((1 - rate) * worst[targets[0]] + rate * worst[targets[1]])
+        order = np.lexsort((-scores, bounds.mdp.source[span]))
+        choices: list[Choice] = list(
+            zip(*local[:, order].tolist(), rate[order].tolist(), strict=True)
+        )
+        ends = (first - first[0]).tolist()
+        self.choices = [tuple(dict.fromkeys(choices[i:j])) for i, j in pairwise(ends)]
+        self.policy = [choices[0] for choices in self.choices]
+
+        self.budget = Budget(WORK + WORK_PER_CHOICE * len(rate))
+        self.choice_count = len(rate)
+        self.rates = set(rate.tolist())
+        self.set_digits(FIRST_DIGITS)
+
+    def set_digits(self, digits: int) -> None:
+        self.context.prec = digits
+        self.error = Decimal(10) ** (LOST_DIGITS - digits)  # relative, of any value
+        self.weights = {rate: (1 - Decimal(rate), +Decimal(rate)) for rate in self.rates}
+        self.budget.price = 1 + (digits // 200) ** 2
+
+    def run(self) -> bool:
+        has_choice = [len(choices) > 1 for choices in self.choices]
+        tolerance = Decimal(self.bounds.tolerance * len(self.states))
+        # A state's bonus is `fraction` of its best value so far. Both change in one direction only,
+        # or the policies could go round in a circle.
+        fraction = tolerance
+        records: list[Decimal] = []
+        while True:
+            chain = self.eliminate()
+            values = chain.solve(self.rewards(self.worst_exits))
+            self.store(values, is_attained=True)
+            if self.is_precise():
+                return True
+            if self.best_exits != self.worst_exits:
+                values = chain.solve(self.rewards(self.best_exits))
+            if not any(has_choice):
+                break
+
+            records = list(map(max, records or values, values))
+            sizes = [abs(r) if pays else ZERO for r, pays in zip(records, has_choice, strict=True)]
+            totals = chain.solve(sizes)
+            scales = map(abs, records if self.bounds.maximize else values)  # the larger ones
+            visits = max((t / s for t, s in zip(totals, scales, strict=True) if s), default=ZERO)
+            if fraction * visits > tolerance:
+                fraction = tolerance / visits / 100
+            if fraction < 100 * self.error:
+                digits = max(2 * self.context.prec, 2 * LOST_DIGITS - fraction.adjusted())
+                if digits > MOST_DIGITS:
+                    return False
+                self.set_digits(digits)
+                continue
+
+            values = [v + fraction * t for v, t in zip(values, totals, strict=True)]
+            values += self.best_exits
+            bonuses = [fraction * size for size in sizes]
+            if not self.improve(values, bonuses, range(len(self.states))):
+                break
+            self.improve(values, bonuses, reversed(range(len(self.states))))
+        self.store(values, is_attained=False)
+        return True
+
+    def eliminate(self) -> EliminatedChain:
+        """Return the Markov chain of the policy."""
+        count = len(self.states)
+        rows: list[dict[int, Decimal]] = []
+        leaving = []
+        for delivered, lost, rate in self.policy:
+            delivery, loss = self.weights[rate]
+            row = {lost: loss, delivered: delivery}  # a certain choice has a rate of 0
+            rows.append(row)
+            leaves = row.pop(delivered) if delivered >= count else ZERO
+            leaves += row.pop(lost, ZERO) if lost >= count else ZERO
+            leaving.append(leaves)
+        return EliminatedChain(rows, leaving, self.budget)
+
+    def rewards(self, exits: list[Decimal]) -> list[Decimal]:
+        """Return what each state gains by leaving the SCC in one step of the policy."""
+        count = len(self.states)
+        rewards = [ZERO] * count
+        for state, (delivered, lost, rate) in enumerate(self.policy):
+            if delivered >= count:
+                rewards[state] += self.weights[rate][0] * exits[delivered - count]
+            if lost >= count:
+                rewards[state] += self.weights[rate][1] * exits[lost - count]
+        return rewards
+
+    def improve(self, values: list[Decimal], bonuses: list[Decimal], states: Iterable[int]) -> bool:
+        """Switch to each choice that is not certainly worse, and return whether there was one.
+
+        After the first switch, `values` are raised as well. That lets one pass carry an improvement
+        along a whole path.
+        """
+        self.budget.spend(self.choice_count)
+        weights = self.weights
+        margin = 1 - self.sign * 10 * self.error
+        has_switched = False
+        for state in states:
+            choices = self.choices[state]
+            if len(choices) == 1 and not has_switched:
+                continue
+            best = values[state] * margin
+            for choice in choices:
+                delivered, lost, rate = choice
+                value = values[delivered]
+                if rate:
+                    delivery, loss = weights[rate]
+                    value = delivery * value + loss * values[lost]
+                if value > best:
+                    best = value
+                    self.policy[state] = choice
+                    values[state] = value + bonuses[state]
+                    has_switched = True
+        return has_switched
+
+    def store(self, values: list[Decimal], *, is_attained: bool) -> None:
+        """Store values that a policy attains, or else that none exceeds."""
+        states = self.entries + self.states.start
+        found = np.abs([float(values[entry]) for entry in self.entries.tolist()])
+        lower, upper = self.bounds.lower, self.bounds.upper
+        if is_attained == self.bounds.maximize:
+            lower[states] = np.maximum(lower[states], found * (1 - ROUNDING) - UNDERFLOW)
+        else:
+            upper[states] = np.minimum(upper[states], found * (1 + ROUNDING) + UNDERFLOW)
+
+    def is_precise(self) -> bool:
+        states = self.entries + self.states.start
+        lower, upper = self.bounds.lower[states], self.bounds.upper[states]
+        tolerance = self.bounds.tolerance * len(self.states)
+        return bool((upper - lower <= tolerance * upper + NEGLIGIBLE).all())

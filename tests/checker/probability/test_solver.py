@@ -33,19 +33,17 @@ def reachability(rows):
 
 
 def random_rows(rng, states):
-    def choice():
-        delivered = rng.randrange(0 if rng.random() < 0.2 else START, states)
-        return (
-            delivered,
-            rng.randrange(states) if rng.random() < 0.8 else delivered,
-            rng.randrange(2),
-        )
-
-    return [
-        [],
-        [],
-        *([choice() for _ in range(rng.choice([1, 1, 1, 2, 3]))] for _ in range(states - 2)),
-    ]
+    """Most ways out are losses, so that small rates make the cycles stiff."""
+    rows = [[], []]
+    for _ in range(START, states):
+        risk = rng.choice([GOAL, TRAP, TRAP, None, None])  # of every choice; else few are forced
+        row = []
+        for _ in range(rng.choice([1, 1, 2, 3])):
+            delivered = rng.randrange(0 if rng.random() < 0.1 else START, states)
+            lost = rng.choice([delivered, rng.randrange(states), rng.randrange(START, states)])
+            row.append((delivered, lost if risk is None else risk, rng.randrange(2)))
+        rows.append(row)
+    return rows
 
 
 def exact_hit(rows, rates):
@@ -77,11 +75,11 @@ def assert_solves(problem, rates, hit, width=1e-9):
         assert upper - lower <= (0 if exact in (0, 1) else width * upper + 1e-279)
 
 
-@pytest.mark.parametrize("rates", [(0.5, 0.1)])
+@pytest.mark.parametrize("rates", [(0.5, 0.1), (1e-9, 3e-9), (0.999999, 1e-30), (1e-200, 0.01)])
 def test_random_mdps_agree_with_exact_fractions(rates, either_twin):
     rng = random.Random(str(rates))
     inexact = 0
-    for _ in range(80):
+    for _ in range(25):
         rows = random_rows(rng, rng.randint(3, 7))
         hit = exact_hit(rows, rates)
         assert_solves(reachability(rows), rates, hit)

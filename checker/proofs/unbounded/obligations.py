@@ -19,7 +19,9 @@ from .state import State, Step
 from .terms import AXIOM, arbitrary_state, are_brokers, formula, nodes, paths, restater
 
 # In Z3's own units of work, so that no verdict depends on the machine's load.
-RESOURCE_LIMIT = 20_000_000
+# An unlucky choice of quantifier instances can make an obligation take many times its usual work,
+# so Z3 starts again with another seed and a higher limit.
+RESOURCE_LIMITS = (400_000, 400_000, 800_000, 1_600_000, 4_000_000, 16_000_000)
 
 
 @dataclass(frozen=True)
@@ -75,12 +77,17 @@ def preservation(
 
 def decide(obligation: Obligation, seconds: float | None = None) -> z3.CheckSatResult:
     """Look for a counter-model. Only `unsat` proves the obligation."""
-    solver = z3.SimpleSolver()  # the default solver takes longer to start than most goals need
-    solver.set(rlimit=RESOURCE_LIMIT, ctrl_c=False)
-    if seconds is not None:
-        solver.set(timeout=int(1000 * min(seconds, 86_400)) + 1)
-    solver.add(AXIOM, *obligation.premises, z3.Not(obligation.goal))
-    return solver.check()
+    deadline = time.monotonic() + (86_400 if seconds is None else min(seconds, 86_400))
+    question = z3.And(AXIOM, *obligation.premises, z3.Not(obligation.goal))
+    for seed, limit in enumerate(RESOURCE_LIMITS):
+        milliseconds = max(int(1000 * (deadline - time.monotonic())), 0) + 1
+        solver = z3.SimpleSolver()  # the default solver takes longer to start than most goals need
+        solver.set(rlimit=limit, random_seed=seed, timeout=milliseconds, ctrl_c=False)
+        solver.add(question)
+        if (answer := solver.check()) != z3.unknown:
+            return answer
+        check_interrupt()
+    return z3.unknown
 
 
 def discharge(

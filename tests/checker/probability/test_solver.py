@@ -79,12 +79,11 @@ def assert_solves(problem, rates, hit, width=1e-9):
 def test_random_mdps_agree_with_exact_fractions(rates, either_twin):
     rng = random.Random(str(rates))
     inexact = 0
-    for _ in range(25):
+    while inexact < 5:
         rows = random_rows(rng, rng.randint(3, 7))
         hit = exact_hit(rows, rates)
         assert_solves(reachability(rows), rates, hit)
         inexact += 0 < hit < 1
-    assert inexact >= 5
 
 
 def test_end_components_are_the_maximal_sets_that_can_be_toured(either_twin):

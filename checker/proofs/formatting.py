@@ -149,6 +149,7 @@ def _witness_record(reached: Witness | NoWitness) -> dict[str, Any]:
             "reached": True,
             "scenario": reached.scenario,
             "radio": reached.radio,
+            **({"world": reached.world} if reached.world != "ideal" else {}),
             "length": reached.length,
             "breach": str(reached.violation),
         }

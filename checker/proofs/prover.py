@@ -15,7 +15,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields
-from functools import cache, partial
+from functools import partial
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
 from roamcheck.checker.pubsub.solver import Undecided
@@ -41,11 +41,10 @@ from .induction import (
 )
 from .next_hops import NO_HOP_CYCLE
 from .symbolic import Oracle
-from .unbounded.scenarios import why_too_faulty
 from .unbounded.theorems import THEOREMS
-from .unbounded.transfer import Transfer, UnboundedProof
+from .unbounded.transfer import Transfer, UnboundedProof, why_outside_assumptions
 from .universe import Universe, universes
-from .witness import NoWitness, Witness, find_witness, find_witnesses
+from .witness import NoWitness, Witness, find_witness
 
 PROVED = "proved"
 VIOLATED = "violated"
@@ -132,10 +131,14 @@ class Prover:
         if names is None:
             names = SELECTABLE if protocol == REPAIRED else PROVABLE
         transfer = Transfer(
-            readings, self.variant, self.mutant, self.all_scenarios, self.deadline, self.observe
+            names=[name for name in THEOREMS if name in names],
+            readings=readings,
+            variant=self.variant,
+            mutant=self.mutant,
+            all_scenarios=self.all_scenarios,
+            deadline=self.deadline,
+            observe=self.observe,
         )
-        theorems = [name for name in THEOREMS if name in names]
-        witnesses = cache(partial(self._search_within_assumptions, theorems, readings))
         for name in SELECTABLE:
             if name not in names:
                 continue
@@ -159,62 +162,9 @@ class Prover:
                 if name in PROVABLE:
                     self._prove_property(proof, definition, readings)
                 if name in THEOREMS and not proof.counterexamples:
-                    self._prove_for_any_size(proof, transfer, witnesses)
+                    record_unbounded(proof, transfer.prove(name))
                 proof.seconds = time.monotonic() - started
             yield proof
-
-    def _prove_for_any_size(
-        self,
-        proof: Proof,
-        transfer: Transfer,
-        witnesses: Callable[[], Mapping[str, Witness | NoWitness]],
-    ) -> None:
-        """Add the proof about the abstract protocol, and settle the verdict.
-
-        `arrow` also has a bounded proof of the handlers themselves. Either is enough for PROVED,
-        and the reason says if the other is missing.
-        """
-        unbounded = proof.unbounded = transfer.prove(THEOREMS[proof.property])
-        mismatch = unbounded.refinement.mismatch
-        is_modified = self.variant or self.mutant or transfer.readings.removed
-        try:
-            # Modified handlers are searched even if they pass: a property that fails only outside
-            # the abstraction, such as for a new subscriber, must not be called proved.
-            reached = witnesses()[proof.property] if mismatch or is_modified else None
-        except Undecided as error:
-            reached = None
-            unbounded.obstacle = unbounded.obstacle or str(error)
-        if isinstance(reached, Witness):
-            unbounded.obstacle = unbounded.obstacle or "the handlers violate the property"
-            proof.verdict = VIOLATED
-            proof.reason = ""
-            proof.reached = reached
-        elif unbounded.obstacle is None:
-            if proof.verdict == UNKNOWN:
-                proof.reason = f"only for subscribers that all brokers know: {proof.reason}"
-            else:
-                proof.reason = unbounded.theorem.caveat
-            proof.verdict = PROVED
-        elif proof.verdict == PROVED:
-            proof.reason = f"only for up to five brokers: {unbounded.obstacle}"
-        else:
-            proof.verdict = UNKNOWN
-            proof.reason = unbounded.obstacle
-            proof.reached = reached
-
-    def _search_within_assumptions(
-        self, names: Sequence[str], readings: Readings
-    ) -> Mapping[str, Witness | NoWitness]:
-        """Search for violations, without the faults under which the original has them too."""
-        return find_witnesses(
-            names,
-            protocol=self.variant or REPAIRED,
-            readings=readings,
-            mutant=self.mutant,
-            deadline=self.deadline,
-            observe=lambda text: self.observe(f"exploring {text}"),
-            why_skipped=why_too_faulty,
-        )
 
     def _prove_property(self, proof: Proof, definition: Protocol, readings: Readings) -> None:
         """Run the induction for `proof.property`, and fill in the verdict and its evidence.
@@ -372,7 +322,7 @@ def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     ]
     if name in THEOREMS and layers:
         return f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
-    return None
+    return None if name in PROVABLE else why_outside_assumptions(readings)
 
 
 def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
@@ -380,6 +330,31 @@ def record_results(proof: Proof, results: Sequence[InductionResult]) -> None:
     proof.reactions = total_paths(results)
     proof.paths = sum(proof.reactions.values())
     proof.counterexamples = distinct_counterexamples(results, proof.property)
+
+
+def record_unbounded(proof: Proof, unbounded: UnboundedProof) -> None:
+    """Add the proof for any number of brokers, and settle the verdict.
+
+    `arrow` already has the verdict of a bounded proof about the handlers themselves. Either proof
+    is enough for PROVED, and the reason says if the other one is missing.
+    """
+    proof.unbounded = unbounded
+    if isinstance(unbounded.reached, Witness):
+        proof.verdict = VIOLATED
+        proof.reason = ""
+        proof.reached = unbounded.reached
+    elif unbounded.obstacle is None:
+        if proof.verdict == UNKNOWN:
+            proof.reason = f"only for subscribers that all brokers know: {proof.reason}"
+        else:
+            proof.reason = unbounded.theorem.caveat
+        proof.verdict = PROVED
+    elif proof.verdict == PROVED:
+        proof.reason = f"only for up to five brokers: {unbounded.obstacle}"
+    else:
+        proof.verdict = UNKNOWN
+        proof.reason = unbounded.obstacle
+        proof.reached = unbounded.reached
 
 
 def total_paths(results: Sequence[InductionResult]) -> dict[str, int]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from types import ModuleType
 
@@ -37,6 +37,7 @@ class Witness:
     radio: str
     length: int
     violation: Violation
+    world: str = "ideal"
 
 
 @dataclass(frozen=True)
@@ -79,6 +80,7 @@ def find_witnesses(
     deadline: float | None,
     observe: Callable[[str], None],
     why_skipped: Callable[[ScenarioConfig], str | None] = lambda config: None,
+    world: str = "ideal",
 ) -> dict[str, Witness | NoWitness]:
     """Do what `find_witness` does for several properties, in one search of each scenario."""
     found: dict[str, Witness] = {}
@@ -94,7 +96,7 @@ def find_witnesses(
             reading=readings.as_dict(),
             # MONOTONE (timestamps never decrease) is not in the registry, and has its own search.
             properties=tuple(name for name in wanted if name in PROPERTIES),
-            world="ideal",
+            world=world,
         )
         if config.why_not_applicable() or why_skipped(config):
             continue
@@ -106,7 +108,7 @@ def find_witnesses(
             found |= {MONOTONE: witness} if witness else {}
         else:
             witnesses, explored = find_state_violations(config, mutant)
-            found |= witnesses
+            found |= {name: replace(witness, world=world) for name, witness in witnesses.items()}
         scenarios += 1
         states += explored
     return {name: found.get(name) or NoWitness(scenarios, states, MAX_STATES) for name in names}

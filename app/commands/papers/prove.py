@@ -268,7 +268,8 @@ def verdict_details(proof: Proof) -> str:
     # `reached` is the one that was found (a `Witness`), or says that none was.
     if isinstance(proof.reached, Witness):
         radio = "" if proof.reached.radio == "reliable" else f", radio = {proof.reached.radio}"
-        parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}")
+        world = "" if proof.reached.world == "ideal" else f", world = {proof.reached.world}"
+        parts.append(f"{proof.reached.scenario}, {proof.reached.length} steps{radio}{world}")
     elif proof.reached is not None:
         parts.append(str(proof.reached))
     if proof.unproved_assumptions:

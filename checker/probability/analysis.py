@@ -36,8 +36,8 @@ if TYPE_CHECKING:
 OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit")  # nothing is ever reduced
 DEFAULT_MAX_STATES = 5_000_000
 GRAPH_BYTES = 800  # of a state's edges, and of the solver's arrays
-# Whether the digits are settled is first tested at this many states, or at this many layers.
-FIRST_TEST_STATES = 10_000
+# Whether the digits are settled is first tested after this much `work`, or this many layers.
+FIRST_TEST_WORK = 150_000
 FIRST_TEST_LAYERS = 32
 # A probability of 0 never gets a significant digit. So from each number of states on, the search
 # also ends if the unexplored part is less likely than this.
@@ -128,7 +128,7 @@ class Analysis:
         return skipped
 
     def limit(self, model: Model) -> tuple[int, str]:
-        """Return how many states may be expanded, and the name of that limit."""
+        """Return how many states may be found, and the name of that limit."""
         options = self.options
         limits = []
         if options.max_states is not None or options.max_memory is None:
@@ -181,25 +181,25 @@ class Run:
         """Search to the end, to a limit, or until further states cannot change the digits."""
         search = self.search
         limit, limit_name = self.analysis.limit(search.model)
-        due_states = FIRST_TEST_STATES
+        due_work = FIRST_TEST_WORK
         due_layer = FIRST_TEST_LAYERS
         widest = 0
         while not search.is_complete:
-            if len(search.expanded) >= limit:
+            if len(search.states) > limit:
                 self.stopped = limit_name
                 return
-            overdue = 4 * due_states  # one layer alone can be infinite
-            search.explore_layer(min(limit, overdue), self.analysis.progress)
-            states = len(search.expanded)
+            overdue = 4 * due_work  # one layer alone can be infinite
+            search.explore_layer(overdue, limit, self.analysis.progress)
+            work = search.work
             widest = max(widest, len(search.next_layer))
             # A model whose layers shrink is probably about to end, and then its zeros are exact.
             is_growing = not search.queue and len(search.next_layer) == widest
-            is_due = states >= (due_states if is_growing else overdue) or search.layer >= due_layer
+            is_due = work >= (due_work if is_growing else overdue) or search.layer >= due_layer
             if is_due and not search.is_complete:
                 if self.is_settled():
                     self.stopped = SETTLED
                     return
-                due_states = max(due_states, 3 * states)
+                due_work = max(due_work, 3 * work)
                 due_layer = max(due_layer, 2 * search.layer)
         if search.is_too_deep:
             self.stopped = f"the limit of depth {search.depth_limit}"

@@ -68,4 +68,9 @@ class Coins:
                 self.coin[index] = coins.setdefault(rates, len(coins))
                 key = action, channel, arguments.get("which")
                 self.toss[index] = tosses.setdefault(key, len(tosses))
+        delivering: dict[int, set[int]] = {toss: set() for toss in self.toss}
+        for index, toss in enumerate(self.toss):
+            if toss != NO_TOSS and not self.is_loss[index]:
+                delivering[toss].add(index)
+        self.deliveries = [delivering[toss] for toss in self.toss]  # those with the step's toss
         self.rates = [*zip(*coins, strict=True)]  # for each of `losses`, the rate of each coin

@@ -19,6 +19,7 @@ from roamcheck.checker.liveness.arrays import CLASS_BITS, ArrayGraph, distinct, 
 from roamcheck.checker.liveness.edge_arrays import EdgeArrays, run_bounds
 from roamcheck.checker.liveness.fairness import Fairness
 from roamcheck.checker.liveness.graph import PRUNED
+from roamcheck.checker.liveness.properties import is_satisfiable
 from roamcheck.checker.verdicts.failures import is_handler_failure
 from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
@@ -120,6 +121,9 @@ class LossGraph:
         for prop in properties:
             if prop.kind is PropertyKind.QUIESCENT and not self.quiescent.any():
                 yield Caveat(f"{prop.name} was never evaluated: no state is quiescent")
+            elif prop.kind is PropertyKind.LEADS_TO:
+                if prop.predicates and not is_satisfiable(self.states, prop.predicates[::2]):
+                    yield f"{prop.name} holds vacuously: its premise never holds"
             elif prop.premise and not self.failing(prop.premise, self.quiescent).any():
                 yield Caveat(f"{prop.name} holds vacuously: {prop.vacuity_note}")
 

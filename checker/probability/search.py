@@ -20,12 +20,14 @@ from roamcheck.checker.liveness.graph import PRUNED
 from roamcheck.checker.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Disabled, Model, fire
 
-from .coins import NO_TOSS, Coins
+from .coins import Coins
 from .rates import Loss
 
 # Targets of edges that are no states. PRUNED is left for those outside the state constraint.
 RAISED = -2  # the step's handler raises
 HELD = -3  # a guard holds the step back, as an overdue event does the tick
+STATES_PER_EVALUATION = 20  # to run a handler costs about as much as to expand so many
+BATCH_STATES = 64  # expanded between two looks at the clock
 
 
 class LossSearch(MemoizedSearch):
@@ -63,7 +65,8 @@ class LossSearch(MemoizedSearch):
         self.invariant_checks = self.checks_by_step(())
 
     def depth(self, i: int) -> int:
-        return len(self.path(i)[1]) if self.states else 0
+        """Return the length of the path by which state i was first reached."""
+        return len(self.path(i)[1]) if 0 <= i < len(self.states) else 0
 
     def prepare(self, losses: Sequence[Loss]) -> None:
         """Set up the tables by step. It must be called again when the model has gained steps."""
@@ -76,26 +79,34 @@ class LossSearch(MemoizedSearch):
         self.prepare_loop()
 
     @property
+    def work(self) -> int:
+        """The cost of the search so far, in states. It depends on counts alone."""
+        return len(self.expanded) + STATES_PER_EVALUATION * sum(self.evaluated)
+
+    @property
     def is_complete(self) -> bool:
         return not self.queue and self.queued.issuperset(self.next_layer)
 
-    def explore_layer(self, max_states: int, observe: Observer | None) -> None:
-        """Expand states to the end of a layer, or until `max_states` have been expanded in all."""
-        if not self.queue:
-            self.layer += 1
-            self.queue += [i for i in self.next_layer if i not in self.queued]
-            self.queued.update(self.queue)
-            self.next_layer = {}
+    def explore_layer(self, max_work: int, max_states: int, observe: Observer | None) -> None:
+        """Expand states to the end of a layer, or until one of the two totals is exceeded."""
         queue = self.queue
-        while queue and len(self.expanded) < max_states:
+        if not queue:
+            self.layer += 1
+            queue += [i for i in self.next_layer if i not in self.queued]
+            self.queued.update(queue)
+            self.next_layer = {}
+        while self.work <= max_work:
             if (now := monotonic()) >= self.next_report:
                 self.report_progress(len(self.expanded), now - self.began, observe)
                 self.next_report = monotonic() + PROGRESS_INTERVAL
-            if self.depth_limit is None or self.depth(queue[0]) < self.depth_limit:
-                self.expand(queue[0])
-            else:
-                self.is_too_deep = True
-            queue.popleft()  # only now, so that a search that was stopped still has it queued
+            for _ in range(BATCH_STATES):
+                if not queue or len(self.states) > max_states:
+                    return
+                if self.depth_limit is None or self.depth(queue[0]) < self.depth_limit:
+                    self.expand(queue[0])
+                else:
+                    self.is_too_deep = True
+                queue.popleft()  # only now, so that a search that was stopped still has it queued
 
     def expand(self, i: int) -> None:
         self.current_step = -1  # the loop sets it if the exception is a step's
@@ -107,6 +118,7 @@ class LossSearch(MemoizedSearch):
             steps, targets, is_active = self.fire_past_exceptions(i)
         queued = self.queued
         is_loss = self.coins.is_loss
+        deliveries = self.coins.deliveries
         for k, target in enumerate(targets):
             if target in queued:
                 continue
@@ -118,20 +130,13 @@ class LossSearch(MemoizedSearch):
             elif not is_loss[step]:
                 queued.add(target)
                 self.queue.append(target)
-            elif target not in self.next_layer and self.is_tossed(step, steps):
+            elif not deliveries[step].isdisjoint(steps):  # else the coin is not tossed here
                 self.next_layer[target] = None
         self.graph.steps.extend(steps)
         self.graph.targets.extend(targets)
         self.graph.out.append(len(self.graph.steps))
         self.is_active.append(is_active)
         self.expanded.append(i)
-
-    def is_tossed(self, loss: int, enabled: list[int]) -> bool:
-        """Return whether the message that a step loses could be delivered instead."""
-        tosses = self.coins.toss
-        is_loss = self.coins.is_loss
-        toss = tosses[loss]
-        return toss != NO_TOSS and any(tosses[s] == toss and not is_loss[s] for s in enabled)
 
     def fire_past_exceptions(self, i: int) -> tuple[list[int], list[int], bool]:
         """Return the edges of state i like `fire_steps`, with RAISED for the steps that raise."""

@@ -16,7 +16,7 @@ from roamcheck.checker.traces.trace import Trace, TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
-from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.model.interface import Measure, Model, StepKind
 from roamcheck.model.pubsub.build import build
@@ -54,7 +54,7 @@ class ScenarioSystem(System):
     config: ScenarioConfig
     mutant: str | None = None
     algorithms: Mapping[str, ModuleType] | None = None  # instrumented copies
-    has_random_losses: bool = False  # they have no budget
+    random_losses: frozenset[Channel] | None = None  # if set, these lose without a budget
 
     @property
     def name(self) -> str:
@@ -98,7 +98,7 @@ class ScenarioSystem(System):
             self.name,
             *([config.scenario.title] if config.scenario.title else []),
             f"protocol {config.protocol_name} ({source}), readings {readings_text(config)}",
-            f"assumes: {'; '.join(assumed(config, self.has_random_losses))}",
+            f"assumes: {'; '.join(assumed(config, self.random_losses is not None))}",
             *([] if self.mutant is None else [f"with the mutant {self.mutant}"]),
         ]
 
@@ -140,7 +140,7 @@ class ScenarioSystem(System):
             )
         scenario = replace(scenario, free=replace(scenario.free, losses=0))
         config = replace(self.config, scenario=scenario)
-        system = replace(self, config=config, has_random_losses=True)
+        system = replace(self, config=config)
         if config.assume.radio == "reliable":
             system = system.assuming(radio="silent")
         world = system.new_world()
@@ -150,7 +150,8 @@ class ScenarioSystem(System):
             if not any(key in (channel, *channel) for channel in world.channels):
                 reason = "it is never linked, or only by instant client links"
                 raise UsageError(f"loss: {key!r} covers no channel: {reason}")
-        return system
+        covered = (c for c in world.channels if keys is None or not {c, *c}.isdisjoint(keys))
+        return replace(system, random_losses=frozenset(covered))
 
     def on_sockets(self) -> Self:
         """Return a copy with the network assumptions of a run over TCP. Raises UsageError."""
@@ -231,8 +232,13 @@ class ScenarioBuilder(ModelBuilder):
         # Subscribers attach while the initial state is built, which may run a replacement.
         with model_errors(system.name) if world.is_variant else nullcontext():
             model = build(world, system.config.properties)
-        if system.has_random_losses:
-            steps = (replace(s, cost=None) if s.action == "lose" else s for s in model.steps)
+        if system.random_losses is not None:
+            lossy = {world.slot[channel] for channel in system.random_losses}
+            steps = (
+                replace(step, cost=None) if step.action == "lose" else step
+                for step in model.steps
+                if step.action != "lose" or step.footprint.takes in lossy
+            )
             model = replace(model, steps=tuple(steps))
         return model, world
 
@@ -269,7 +275,7 @@ class ScenarioBuilder(ModelBuilder):
         never fire or may wait forever.
         """
         scenario = self.system.config.effective_scenario()
-        if self.system.has_random_losses:  # its budget of 0 does not mean that nothing is lost
+        if self.system.random_losses is not None:  # then a budget of 0 does not rule losses out
             scenario = replace(scenario, assume=replace(scenario.assume, radio="reliable"))
         yield from scenario_warnings(scenario)
         if problem := assignment_problem():

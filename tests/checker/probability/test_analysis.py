@@ -133,7 +133,8 @@ def test_the_example_fails_with_the_published_probability_unless_it_retries_fore
     result = solve(load(EXAMPLE), RATES)
     assert f"{result['never_gives_up'].max:.4e}" == "4.2333e-04"
     assert result["never_gives_up"].min == approx(FAILURE)
-    assert result.stats.complete and not result.warnings
+    assert result.stats.complete
+    assert not result.warnings
     unlimited = solve(load(EXAMPLE, params={"attempts": 0}), RATES)
     assert [each.max for each in unlimited.properties.values()] == [0, 0, 0]
 
@@ -344,8 +345,10 @@ def test_a_model_that_counts_its_retries_ends_by_itself():
 
     network = replace(transfer(TimerSender(chunk=15, limit=0)), always=[is_quick])
     result = solve(network, {("sender", "receiver"): P})
-    assert not result.stats.complete and "unlikely" in result.stats.stopped
-    assert result[is_quick].is_exact and result[is_quick].max == approx(P**3)
+    assert not result.stats.complete
+    assert "unlikely" in result.stats.stopped
+    assert result[is_quick].is_exact
+    assert result[is_quick].max == approx(P**3)
 
 
 @pytest.mark.parametrize("limit", [{"max_states": 9}, {"max_depth": 5}, {"max_memory": 9000}])
@@ -353,8 +356,10 @@ def test_a_limit_leaves_bounds_and_is_named(limit):
     result = solve(transfer(TimerSender(chunk=14)), **limit)
     exact = 1 - (1 - (1 - Q * Q) ** 3) ** 2
     found = result[never_gives_up]
-    assert found.min <= exact <= found.max < 1 and not found.is_exact
-    assert not result.stats.complete and "limit" in result.stats.stopped
+    assert found.min <= exact <= found.max < 1
+    assert not found.is_exact
+    assert not result.stats.complete
+    assert "limit" in result.stats.stopped
 
 
 def test_a_constraint_counts_as_unexplored():

@@ -253,12 +253,13 @@ FORMS = [
     Form(
         "prove simple-routing --property well-formed",
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored",
+        warned="all-scenarios",
         reaches={f"{CHECKER}.proofs.prover.Prover.prove": "reading readings property mutant"},
         slow=True,
     ),
     Form(
         "prove --filters hot-and-cold",
-        warned=f"{PROTOCOL} property timeout",
+        warned=f"{PROTOCOL} property timeout all-scenarios",
         values="--filters MODEL",
         slow=True,
     ),

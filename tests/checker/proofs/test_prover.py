@@ -402,7 +402,7 @@ def test_prove_command_reports_relations_between_subscription_filters():
     ("args", "message"),
     [
         (["mqtt"], "unknown protocol 'mqtt'"),
-        (["--property", "no-duplicate"], "no proof is available for 'no-duplicate'"),
+        (["--property", "no-phantom"], "no proof is available for 'no-phantom'"),
         (["--readings", "mine"], "unknown set of readings 'mine'"),
         (["--reading", "queue=none"], "reading queue has no value 'none'"),
         (["--mutant", "nobody"], "unknown mutant 'nobody'"),
@@ -426,7 +426,7 @@ def test_every_applicable_property_is_proved_or_violated(protocol, readings):
     for proof in Prover().prove(protocol, *select_readings(readings, {}, protocol)):
         expected = (
             "not-applicable"
-            if proof.paths == 0
+            if proof.paths == 0 and proof.unbounded is None
             else VIOLATED
             if proof.property == ONE_NEXT_HOP
             else PROVED

@@ -11,7 +11,7 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, Never, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, overload
 
 from roamcheck.checker.check import check_system
 from roamcheck.checker.extras import install_hint
@@ -29,10 +29,13 @@ from roamcheck.simulator.timing import Timing
 if TYPE_CHECKING:
     from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
     from roamcheck.checker.logs.validation import ValidationResult
+    from roamcheck.checker.probability.rates import Loss
+    from roamcheck.checker.probability.result import ProbabilityResult
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
     from roamcheck.checker.traces.schedule import ScheduleResult
 
+    from .probabilities import Probabilities
     from .simulation import SimulationResult
 
 logging.getLogger("roamcheck").addHandler(logging.NullHandler())
@@ -125,6 +128,64 @@ def simulate(
     if result.unused_option is not None:
         raise UsageError(result.unused_option)
     return result
+
+
+class ProbabilityKeywords(TypedDict, total=False):
+    """The keywords that `probability` shares with `check`."""
+
+    properties: PropertyName | Sequence[PropertyName]
+    max_states: int | None
+    max_depth: int | None
+    max_memory: int | None
+    audit: int | None
+    progress: Callable[[Progress], None] | None
+
+
+@overload
+def probability(
+    target: Target, loss: Loss = 0.01, **options: Unpack[ProbabilityKeywords]
+) -> ProbabilityResult: ...
+
+
+@overload
+def probability(
+    target: Target, loss: Sequence[Loss], **options: Unpack[ProbabilityKeywords]
+) -> Probabilities: ...
+
+
+def probability(
+    target: Target,
+    loss: Loss | Iterable[Loss] = 0.01,
+    *,
+    properties: PropertyName | Sequence[PropertyName] = (),
+    max_states: int | None = None,
+    max_depth: int | None = None,
+    max_memory: int | None = None,
+    audit: int | None = None,
+    progress: Callable[[Progress], None] | None = None,
+    **unknown: object,
+) -> ProbabilityResult | Probabilities:
+    """Return how likely each property is to be violated, if each message is lost at rate `loss`.
+
+    `result[name].min` and `.max` are the least and greatest probability over fair schedulers. After
+    a limit or Ctrl-C, they are bounds on those. `loss` may be a dict with the keys of `losses`,
+    and replaces that budget. A list of rates or dicts gives a sequence of results.
+    """
+    from roamcheck.checker.probability.analysis import probability_of
+
+    from .probabilities import Probabilities
+
+    if "losses" in unknown:
+        raise UsageError("probability() takes no losses; the rates in `loss` replace that budget")
+    reject_keywords("probability", [*unknown])
+    system = load_selected(target, properties)
+    limits = EngineOptions(
+        max_states=max_states, max_depth=max_depth, max_memory=max_memory, audit=audit
+    )
+    is_list = isinstance(loss, Iterable) and not isinstance(loss, Mapping | str | bytes)
+    losses: Any = loss if is_list else [loss]  # they are validated before the search
+    results = probability_of(system, [*losses], limits, progress)
+    return Probabilities(results) if is_list else results[0]
 
 
 def sweep(

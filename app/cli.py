@@ -39,6 +39,11 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "simulate",
             "Estimate how often each property fails under random delays.",
         ),
+        "probability": (
+            "probability",
+            "probability",
+            "Compute how likely each violation is under random loss.",
+        ),
         "sweep": ("sweep", "sweep", "Check many combinations of a model's parameters."),
         "report": ("sweep_report", "sweep_report", "Summarize the results of a sweep."),
     },

@@ -17,15 +17,18 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from roamcheck.app.api import check as check
     from roamcheck.app.api import load as load
+    from roamcheck.app.api import probability as probability
     from roamcheck.app.api import replay as replay
     from roamcheck.app.api import search as search
     from roamcheck.app.api import simulate as simulate
     from roamcheck.app.api import sweep as sweep
     from roamcheck.app.api import validate as validate
     from roamcheck.app.harness import Harness as Harness
+    from roamcheck.app.probabilities import Probabilities as Probabilities
     from roamcheck.app.simulation import SimulationResult as SimulationResult
     from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
     from roamcheck.checker.options import EngineOptions as EngineOptions
+    from roamcheck.checker.probability.result import ProbabilityResult as ProbabilityResult
     from roamcheck.checker.pubsub.variants.variant import Variant as Variant
     from roamcheck.checker.pubsub.variants.variant import variant as variant
     from roamcheck.checker.result import PropertyResult as PropertyResult
@@ -102,7 +105,16 @@ _EXPORTS = {
         "Walk",
     ),
     "roamcheck.model.history": ("Call", "History", "Return", "linearizable"),
-    "roamcheck.app.api": ("check", "load", "replay", "search", "simulate", "sweep", "validate"),
+    "roamcheck.app.api": (
+        "check",
+        "load",
+        "probability",
+        "replay",
+        "search",
+        "simulate",
+        "sweep",
+        "validate",
+    ),
     "roamcheck.nodes.errors": (
         "EngineSetupError",
         "ModelError",
@@ -120,6 +132,8 @@ _EXPORTS = {
     "roamcheck.checker.logs.validation": ("ValidationResult",),
     "roamcheck.app.harness": ("Harness",),
     "roamcheck.app.simulation": ("SimulationResult",),
+    "roamcheck.checker.probability.result": ("ProbabilityResult",),
+    "roamcheck.app.probabilities": ("Probabilities",),
     "roamcheck.simulator.timing": ("Timing",),
 }
 _MODULES = {name: module for module, names in _EXPORTS.items() for name in names}

@@ -1,4 +1,4 @@
-"""What `check` and `search` share: go through the targets, save traces, and print the results."""
+"""What the searching commands share: go through the targets, save traces, and print results."""
 
 from __future__ import annotations
 
@@ -36,7 +36,9 @@ class SavedTrace(NamedTuple):
 class Reporter:
     """The output of one command: JSON lines, trace files and text."""
 
-    def __init__(self, json_to: str | None, traces: str | None, tell: str) -> None:
+    def __init__(
+        self, json_to: str | None, traces: str | None, tell: str, saves_traces: bool = True
+    ) -> None:
         """Prepare the output for the options `--json`, `--traces` and `--tell`.
 
         `json_to` is a file, or "-" for standard output. `traces` is the folder for trace files.
@@ -57,7 +59,7 @@ class Reporter:
         if self.lines.quiet and tell != "none":
             warn_unused(["tell"], "with --json -")
         # With `--json -`, traces are saved only if `--traces` asks for them.
-        if traces is None and self.lines.quiet:
+        if not saves_traces or (traces is None and self.lines.quiet):
             return
         try:
             require_writable_folder(Path(traces or DEFAULT_FOLDER))

@@ -26,8 +26,9 @@ from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
 
 from .coins import keys_of, validate_loss
+from .display import PRECISION
 from .rates import Loss
-from .result import NOTHING_KNOWN, PRECISION, ProbabilityResult
+from .result import NOTHING_KNOWN, ProbabilityResult
 from .search import LossSearch
 
 if TYPE_CHECKING:

@@ -64,10 +64,14 @@ def rates_by_label(loss: Loss) -> dict[str, float]:
 
 
 def format_rate(rate: float) -> str:
-    return f"{float(rate):.15g}"
+    return f"{float(rate):.15g}".replace("e-0", "e-")
 
 
 def format_loss(loss: Loss) -> str:
     """Return a loss in the syntax of `--loss`."""
-    rates = rates_by_label(loss).items()
-    return ", ".join(f"{key}{'=' * bool(key)}{format_rate(rate)}" for key, rate in rates) or "0"
+    return format_rates(rates_by_label(loss))
+
+
+def format_rates(by_label: Mapping[str, float]) -> str:
+    items = (f"{key}{'=' * bool(key)}{format_rate(rate)}" for key, rate in by_label.items())
+    return ", ".join(items) or "0"

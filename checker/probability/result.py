@@ -1,26 +1,31 @@
-"""`ProbabilityResult`: how likely each property is to be violated, at one rate of loss."""
+"""`ProbabilityResult`: how likely each property is to be violated, and the table of that."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from roamcheck.checker.audit.report import Audit
-from roamcheck.checker.result import PropertyName, property_name
+from roamcheck.checker.html import html_table
+from roamcheck.checker.result import OUTCOMES, PropertyName, property_name
 from roamcheck.checker.system import System
+from roamcheck.checker.text import format_table, plural, text_width, wrap_lines
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.nodes.errors import UsageError
 
+from .display import format_interval, is_tight
 from .mdp import Interval
-from .rates import Loss, rates_by_label
+from .rates import Loss, format_rate, format_rates, rates_by_label
 
-PRECISION = 1e-6  # the relative width of an interval that gives six significant digits
+JSON_FORMAT = "roamcheck-probability/1"
+VERDICTS = {ExitCode.HOLDS: "within", ExitCode.VIOLATED: "above", ExitCode.UNDECIDED: "undecided"}
 ASSUMES = "assumes: "  # begins that line of a system's heading
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, repr=False)
 class PropertyProbability:
     """Bounds on the least and the greatest probability of a violation, over fair schedulers."""
 
@@ -40,8 +45,16 @@ class PropertyProbability:
     @property
     def is_exact(self) -> bool:
         """Whether `min` and `max` are known to six significant digits."""
-        bounds = self.min_bounds, self.max_bounds
-        return all(upper - lower <= PRECISION * lower for lower, upper in bounds)
+        return is_tight(self.min_bounds) and is_tight(self.max_bounds)
+
+    def compare(self, at_most: float) -> ExitCode:
+        """Return whether the greatest probability is within `at_most`, above it, or unknown."""
+        if self.max <= at_most:
+            return ExitCode.HOLDS
+        return ExitCode.VIOLATED if self.max_bounds.lower > at_most else ExitCode.UNDECIDED
+
+    def __repr__(self) -> str:
+        return f"<min {format_interval(self.min_bounds)}, max {format_interval(self.max_bounds)}>"
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -56,7 +69,7 @@ class PropertyProbability:
 NOTHING_KNOWN = PropertyProbability(Interval(0.0, 1.0), Interval(0.0, 1.0))
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, repr=False)
 class ProbabilityResult:
     """The probabilities of one system at one `loss`.
 
@@ -67,11 +80,11 @@ class ProbabilityResult:
     loss: Loss
     # `no_exception` is listed only if a handler can raise, if it was selected, or if it is alone.
     properties: Mapping[str, PropertyProbability]
-    no_exception: PropertyProbability = field(repr=False)
-    stats: Stats = field(repr=False)
+    no_exception: PropertyProbability
+    stats: Stats
     skipped: Mapping[str, str] = field(default_factory=dict)  # why each has no probability
     warnings: tuple[str, ...] = ()
-    audit: Audit | None = field(default=None, repr=False)
+    audit: Audit | None = None
 
     def __getitem__(self, key: PropertyName) -> PropertyProbability:
         """Return a property's probabilities, given its name or function. Raises UsageError."""
@@ -84,19 +97,41 @@ class ProbabilityResult:
             raise UsageError(f"unknown property {name!r}; choose from {', '.join(self.properties)}")
         return self.properties[name]
 
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.properties)
+
+    def exit_code(self, at_most: float = 0) -> ExitCode:
+        """Return the exit code of the command with this threshold."""
+        if self.stats.interrupted:
+            return ExitCode.INTERRUPTED
+        # Without a required property, the only question is whether a handler raises.
+        required = [*filter(self.system.is_required, self)] or [NO_EXCEPTION]
+        return worst([self[name].compare(at_most) for name in required])
+
     @property
     def assumptions(self) -> list[str]:
         """The phrases that state what the probabilities assume, besides `loss`."""
         lines = (line for line in self.system.heading() if line.startswith(ASSUMES))
         return [phrase for line in lines for phrase in line.removeprefix(ASSUMES).split("; ")]
 
-    def to_json(self) -> dict[str, Any]:
+    def to_json(self, at_most: float | None = None) -> dict[str, Any]:
+        """Return the object that `--json` prints, with the verdicts for a threshold."""
         stats = self.stats
+        properties = {
+            name: {
+                **each.to_json(),
+                "required": self.system.is_required(name),
+                "verdict": None if at_most is None else VERDICTS[each.compare(at_most)],
+            }
+            for name, each in self.properties.items()
+        }
         return {
+            "format": JSON_FORMAT,
             **self.system.describe(),
             "loss": rates_by_label(self.loss) if isinstance(self.loss, Mapping) else self.loss,
             "assumes": self.assumptions,
-            "properties": {name: each.to_json() for name, each in self.properties.items()},
+            "at_most": at_most,
+            "properties": properties,
             "skipped": dict(self.skipped),
             "states": stats.states,
             "transitions": stats.transitions,
@@ -108,3 +143,92 @@ class ProbabilityResult:
             "warnings": [*self.warnings],
             "audit": self.audit and self.audit.to_json(),
         }
+
+    def __repr__(self) -> str:
+        return ProbabilityTable([self]).text()
+
+    def _repr_html_(self) -> str:
+        return ProbabilityTable([self]).html()
+
+
+class ProbabilityTable:
+    """The results of one search, compared with the threshold `at_most` if there is one."""
+
+    def __init__(self, results: Sequence[ProbabilityResult], at_most: float | None = None) -> None:
+        self.results = results
+        self.at_most = at_most
+        self.first = results[0]  # all have the same system, properties and statistics
+        rates = [rates_by_label(result.loss) for result in results]
+        keys = dict.fromkeys(key for each in rates for key in each)
+        self.varying = [key for key in keys if len({each.get(key, 0) for each in rates}) > 1]
+        self.fixed = {key: rate for key, rate in rates[0].items() if key not in self.varying}
+
+    def title(self) -> str:
+        name = self.first.system.heading()[0]
+        loss = f" at loss {format_rates(self.fixed)}" if self.fixed else ""
+        if self.at_most is None:
+            return f"{name}: probability of a violation{loss}"
+        code = worst([result.exit_code(self.at_most) for result in self.results])
+        return f"{name}: {OUTCOMES[code]} (limit {format_rate(self.at_most)}{loss})"
+
+    def heading(self) -> list[str]:
+        """Return the title, followed by what the probabilities assume."""
+        return [self.title(), *self.first.system.heading()[1:]]
+
+    def columns(self) -> list[str]:
+        verdict = [] if self.at_most is None else ["verdict"]
+        return ["property", *(key or "loss" for key in self.varying), "min", "max", *verdict]
+
+    def rows(self) -> list[list[str]]:
+        """Return a row for each property and loss. One stands for all if they are equal."""
+        rows = []
+        for name in self.first.properties:
+            label = self.first.system.label(name)
+            figures = [self.figures(result, name) for result in self.results]
+            if all(each == figures[0] for each in figures):
+                rows.append([label, *["each"] * len(self.varying), *figures[0]])
+                continue
+            for result, cells in zip(self.results, figures, strict=True):
+                rates = rates_by_label(result.loss)
+                rows.append([label, *(format_rate(rates.get(k, 0)) for k in self.varying), *cells])
+                label = ""
+        return rows
+
+    def figures(self, result: ProbabilityResult, name: str) -> list[str]:
+        prop = result[name]
+        cells = [format_interval(prop.min_bounds), format_interval(prop.max_bounds)]
+        return cells if self.at_most is None else [*cells, VERDICTS[prop.compare(self.at_most)]]
+
+    def footer(self) -> Iterator[str]:
+        stats = self.first.stats
+        yield "min and max are over all fair schedulers, which cannot foresee a loss"
+        if not all(prop.is_exact for each in self.results for prop in each.properties.values()):
+            yield f"[a, b]: only bounds, because {self.why_bounds()}"
+        for name, why in self.first.skipped.items():
+            yield f"no probability for {name}: {why}"
+        why = f": {stats.stopped}" if stats.stopped else ""
+        transitions = plural(stats.transitions, "transition")
+        yield f"{stats.coverage()}, {transitions}{why}; {stats.seconds:.2f} s"
+        if self.first.audit is not None and self.first.audit.disagreement is None:
+            yield from self.first.audit.lines()
+
+    def why_bounds(self) -> str:
+        stats = self.first.stats
+        reasons = {
+            "the command was interrupted": stats.interrupted,
+            "not every state was explored": not stats.complete and not stats.interrupted,
+            f"some executions leave {stats.bounds}": stats.bounded,
+            "an execution ends where a handler raises": self.first.no_exception.max_bounds.lower,
+        }
+        return " and ".join(filter(reasons.get, reasons)) or "no more digits could be established"
+
+    def notes(self) -> list[str]:
+        warnings = (f"warning: {warning}" for warning in self.first.warnings)
+        return [line for text in (*self.footer(), *warnings) for line in text.splitlines()]
+
+    def text(self) -> str:
+        table = format_table(self.columns(), self.rows(), text_width())
+        return "\n".join([*wrap_lines(self.heading()), *table, *wrap_lines(self.notes())])
+
+    def html(self) -> str:
+        return html_table(self.heading(), self.columns(), self.rows(), self.notes())

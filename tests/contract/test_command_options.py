@@ -40,7 +40,7 @@ VALUES = examples(f"""
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
-    --steps-only --pages --variant alg6 --example cafe
+    --steps-only --pages --variant alg6 --example cafe --plot plot.svg
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -154,6 +154,13 @@ FORMS = [
         values="--seconds 0.01",
         needs={"--losses 1": "loss"},
         scenario={"needs": LOSSY | {"--radio silent": "loss losses"}},
+    ),
+    *forms_for_both_inputs(
+        "probability MODEL",
+        refused="periods",
+        values="--max-memory 1K --radio detected",
+        needs={"--loss 0.1,0.2": "plot"},
+        scenario={"needs": {"--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats"}},
     ),
     Form(
         f"simulate C2 --runs 1 {SHORT}",
@@ -402,6 +409,14 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
 )
 def test_features_for_toml_scenarios_refuse_a_python_model(stored, line):
     assert_refused(run(stored, "network", line), "applies only to")
+
+
+def test_probability_has_each_option_of_check_or_refuses_it_by_name(stored):
+    check, probability = (commands.get_command(None, name) for name in ("check", "probability"))
+    own = {param.opts[0] for param in probability.params}
+    for flag in {param.opts[0] for param in check.params} - own:
+        why = "conflicts with --loss" if flag == "--losses" else "is an option of `check`"
+        assert_refused(run(stored, "network", f"probability MODEL {flag}"), f"{flag} {why}")
 
 
 def test_prove_refuses_a_python_model_that_is_no_variant(stored):

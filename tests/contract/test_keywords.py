@@ -72,6 +72,7 @@ NEEDS = {
         for name in ("database", "targets")
     },
 }
+ANALYSIS = "roamcheck.checker.probability.analysis.probability_of"
 REACHES = {
     **dict.fromkeys(
         ("first", "reduce", "workers", "fingerprint_bits", "max_memory", "debug"), ENGINE
@@ -79,6 +80,9 @@ REACHES = {
     **dict.fromkeys(SPARK, SPARK_ENGINE),
     ("progress", "check"): "roamcheck.app.api.check_system",
     ("progress", "search"): SAMPLER,
+    ("max_memory", "probability"): ANALYSIS,
+    ("audit", "probability"): ANALYSIS,
+    ("progress", "probability"): ANALYSIS,
     "checkpoint": ENGINE,
     "strict": "roamcheck.checker.check.Check",
     "audit": "roamcheck.checker.check.Check",
@@ -86,7 +90,7 @@ REACHES = {
     "seconds": SAMPLER,
     "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
 }
-FUNCTIONS = ("load", "check", "search", "simulate", "validate", "replay")
+FUNCTIONS = ("load", "check", "search", "simulate", "probability", "validate", "replay")
 
 
 def keywords_of(function):

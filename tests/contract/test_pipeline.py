@@ -53,7 +53,13 @@ def edit(kind, path):
         (f"{SEARCH} --property HOLDING", 3),
         (f"{SIMULATE} --property HOLDING", 0),
         (SIMULATE, 1),
-        *((f"{command} --property misspelt", 2) for command in ("check", SEARCH, SIMULATE)),
+        ("probability --property HOLDING", 0),
+        ("probability --property delivered", 1),
+        ("probability --property HOLDING --max-states 2", 3),
+        *(
+            (f"{command} --property misspelt", 2)
+            for command in ("check", SEARCH, SIMULATE, "probability")
+        ),
     ],
 )
 def test_toml_and_python_models_give_the_same_json_keys_and_exit_code(line, code):

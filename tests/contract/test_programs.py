@@ -41,7 +41,7 @@ REFUSED = {
     "check MODEL --set symmetric=true": "symmetric=",
     "search MODEL --set symmetric=true": "symmetric=",
 }
-ACCEPTED = {"check", "search", "explore", "replay", "sweep", "report"}
+ACCEPTED = {"check", "search", "probability", "explore", "replay", "sweep", "report"}
 WITHOUT_PYTHON_MODELS = {"init", "list", "scenarios", "prove", "evaluate"}
 
 

@@ -1,0 +1,180 @@
+"""`roamcheck probability`: how likely each property is to be violated if messages get lost."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from math import isnan
+from pathlib import Path
+from typing import Unpack
+
+import click
+
+from roamcheck.app import report
+from roamcheck.app.options import (
+    BOTH_WORLDS,
+    ByteSize,
+    ConfigOptions,
+    common_options,
+    config_options,
+    load_target,
+    set_option,
+    world_option,
+)
+from roamcheck.app.pages.probability_plot import require_plottable
+from roamcheck.app.probabilities import Probabilities
+from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.probability.analysis import probability_of
+from roamcheck.checker.probability.rates import parse_losses
+from roamcheck.checker.probability.result import ProbabilityTable
+from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.errors import UsageError
+
+from .results import Reporter
+
+
+class ProbabilityCommand(click.Command):
+    """Explains why an option of `check` is missing, instead of calling it unknown."""
+
+    def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(context, args)
+        except click.NoSuchOption as error:
+            from .check import check
+
+            flag = error.option_name
+            if flag == "--losses":
+                why = "conflicts with --loss, whose rates replace the budget of losses"
+            elif any(flag in param.opts for param in check.params):
+                why = "is an option of `check` that `probability` does not have"
+            else:
+                raise
+            raise click.UsageError(f"{flag} {why}", context) from None
+
+
+@click.command(
+    cls=ProbabilityCommand,
+    epilog="Example: roamcheck probability protocol.py --loss 0.01 --at-most 1e-4",
+)
+@click.argument("targets", nargs=-1, required=True, metavar="MODEL…")
+@click.option(
+    "--loss",
+    multiple=True,
+    metavar="[KEY=]P,…",
+    help="The probability of losing each message (default: 0.01). Several rates give a table. With"
+    " a KEY, such as phone or 'ap->phone', only that node's or channel's messages (repeatable).",
+)
+@click.option(
+    "--at-most",
+    type=click.FloatRange(0, 1),
+    metavar="P",
+    help="Exit 0 if no required property is violated with a probability above P (default: 0).",
+)
+@click.option("--plot", metavar="FILE.svg", help="Plot the probabilities against the loss rates.")
+@click.option(
+    "--max-states",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Stop after N states, and give bounds.",
+)
+@click.option(
+    "--max-depth",
+    type=click.IntRange(min=0),
+    metavar="N",
+    help="Stop at depth N, and give bounds.",
+)
+@click.option(
+    "--max-memory",
+    type=ByteSize(),
+    metavar="SIZE",
+    help="Stop at about SIZE of memory, such as 4G or 800M, and give bounds.",
+)
+@click.option(
+    "--audit",
+    type=click.IntRange(0),
+    metavar="STEPS",
+    help="Test the search with this many steps on live objects; 0: none. Default: by model size.",
+)
+@set_option
+@world_option(BOTH_WORLDS)
+@config_options
+@click.option(
+    "--mutant",
+    metavar="NAME",
+    help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
+)
+@common_options
+def probability(
+    targets: tuple[str, ...],
+    loss: tuple[str, ...],
+    at_most: float | None,
+    plot: str | None,
+    max_states: int | None,
+    max_depth: int | None,
+    max_memory: int | None,
+    audit: int | None,
+    given: tuple[str, ...],
+    mutant: str | None,
+    json_to: str | None,
+    **options: Unpack[ConfigOptions],
+) -> None:
+    """Compute the probability that each property is violated, if messages are lost at random.
+
+    Each message is lost independently; this replaces the model's budget of losses. The order of
+    steps, the moves and the other faults have no probabilities, so the result is a range: min is
+    for the best fair scheduler, and max for the worst.
+
+    Exit code: 0 max is within --at-most, 1 it is above, 2 bad input, 3 the bounds do not tell, 130
+    interrupted.
+    """
+    losses = parse_losses(loss or ["0.01"])
+    worlds = WORLDS if options["world"] == BOTH_WORLDS else (options["world"],)
+    if at_most is not None and isnan(at_most):  # it passes click's range check
+        raise UsageError("--at-most: expected a probability from 0 to 1, got nan")
+    if plot is not None:
+        if len(targets) * len(worlds) > 1:
+            raise UsageError("--plot needs a single MODEL in a single world")
+        require_plottable(Path(plot), losses)
+    limits = EngineOptions(
+        max_states=max_states, max_depth=max_depth, max_memory=max_memory, audit=audit
+    )
+    reporter = Reporter(json_to, None, "none", saves_traces=False)
+
+    def analyse(target: str, params: Sequence[str]) -> ExitCode:
+        codes = []
+        for world in worlds:
+            system = load_target(target, {**options, "world": world, "mutant": mutant}, params)
+            with reporter.model_output(), report.progress(system.name) as progress:
+                results = Probabilities(probability_of(system, losses, limits, progress))
+            print_results(reporter, results, at_most, name_world=len(worlds) > 1)
+            if plot is not None:
+                results.plot(plot)
+                report.warn(f"note: wrote {plot}")
+            codes.append(worst([result.exit_code(at_most or 0) for result in results]))
+            if codes[-1] is ExitCode.INTERRUPTED:
+                return codes[-1]
+        return codes[0]  # as for `check`, the real world decides
+
+    sys.exit(reporter.for_each(targets, given, analyse))
+
+
+def print_results(
+    reporter: Reporter, results: Probabilities, at_most: float | None, name_world: bool
+) -> None:
+    """Emit a line of JSON for each rate, the warnings, and one table."""
+    for result in results:
+        reporter.lines.add(result.to_json(at_most))
+    system = results[0].system
+    where = f"{system.name}: in the {system.world} world" if name_world else system.name
+    for warning in results[0].warnings:
+        report.warn(f"warning: {where}: {warning}")
+    if not reporter.lines.quiet:
+        table = ProbabilityTable(results, at_most)
+        reporter.print_heading([f"{system.world} world:"] * name_world + table.heading())
+        report.table(table.columns(), table.rows())
+        report.paragraphs(table.footer())
+
+
+# The rates replace the budget, so this one of the shared options does not apply.
+probability.params = [param for param in probability.params if param.name != "losses"]

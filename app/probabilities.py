@@ -1,0 +1,27 @@
+"""`Probabilities`: the results for a list of loss rates, as a table and a plot."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from roamcheck.checker.probability.result import ProbabilityResult, ProbabilityTable
+from roamcheck.checker.storage.files import write_text
+
+from .pages.probability_plot import draw_plot, require_plottable, varying_key
+
+
+class Probabilities(tuple[ProbabilityResult, ...]):
+    """A result for each loss rate, in the order in which they were given."""
+
+    def plot(self, path: str | os.PathLike[str]) -> None:
+        """Write a log-log plot to an SVG file. Raises UsageError."""
+        require_plottable(Path(path), [result.loss for result in self])
+        write_text(Path(path), draw_plot(self))
+
+    def __repr__(self) -> str:
+        return ProbabilityTable(self).text()
+
+    def _repr_html_(self) -> str:
+        has_plot = varying_key([result.loss for result in self]) is not None
+        return ProbabilityTable(self).html() + (draw_plot(self) if has_plot else "")

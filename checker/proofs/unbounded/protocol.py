@@ -206,3 +206,5 @@ STEPS = (
     change_filters,
     detach,
 )
+# The other moves can also stand for a real step of the protocol, such as the receipt of FILTERS.
+MOBILITY = (open_link, fail_link, attach, detach)

@@ -8,6 +8,9 @@ The proof is about the abstract protocol. It carries over to a real execution if
 * the real properties follow from the abstract ones. The latter always hold, so the search simply
   checks the former. That also covers what the map leaves out, such as routing entries.
 
+Termination carries over if, in addition, the protocol's own steps stand for no step of `MOBILITY`,
+and those that the measure ignores, such as the exchange of filters, cannot repeat forever.
+
 This is a search of small scenarios, not a proof.
 """
 
@@ -40,7 +43,7 @@ from roamcheck.spec.readings import PRINTED, Readings
 
 from .abstraction import Call, Fact, View, abstract_state
 from .invariant import broken_conjuncts
-from .protocol import STEPS
+from .protocol import MOBILITY, STEPS
 from .scenarios import (
     all_scenarios,
     configurations,
@@ -60,6 +63,7 @@ PROPERTIES = (
     "no-stranded-event",
     "delivered",
 )
+TERMINATION = "eventual-quiescence"
 MAX_STATES = 500_000  # per search; a variant may have infinitely many
 
 Calls = tuple[Call, ...]
@@ -95,6 +99,7 @@ class Refinement:
     transitions: int = 0
     skipped: Counter[str] = field(default_factory=Counter)  # scenarios, by reason
     mismatch: Mismatch | None = None
+    divergence: Mismatch | None = None  # an endless execution; it leaves the safety proofs valid
     unfinished: str | None = "not started"  # why the check decided nothing
     # By abstract step, the distinct abstract transitions in which real steps took it.
     exercised: Counter[str] = field(default_factory=Counter)
@@ -114,6 +119,7 @@ class Refinement:
             **vars(self),
             "passed": self.passed,
             "mismatch": self.mismatch and asdict(self.mismatch),
+            "divergence": self.divergence and asdict(self.divergence),
         }
 
 
@@ -205,7 +211,8 @@ class RefinementSearch(MemoizedSearch):
         return self.abstract.facts[view.facts(slot, self.values[value_id])]
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
-        """Check state i and its transitions, instead of storing them."""
+        """Check state i and its transitions."""
+        super().record_edges(i, steps, targets, is_active)
         for row in self.states[len(self.images) :]:
             self.images.append(self.map_state(row))
         if i == 0:
@@ -226,9 +233,6 @@ class RefinementSearch(MemoizedSearch):
         for name, found in self.counterexamples.items():
             self.fail(found.steps, name, f"This violates {name}: {found.violation}")
 
-    def check_cycles(self) -> None:
-        """Do nothing: no edges are stored, and no property here is about cycles."""
-
     def map_state(self, row: Row) -> tuple[int, ...]:
         image = self.abstract.image
         return tuple([image(tuple(filter(None, map(getitem, facts, row)))) for facts in self.facts])
@@ -243,7 +247,10 @@ class RefinementSearch(MemoizedSearch):
             values: list[Any] = self.values
             message = None if channel is None else values[channel][0]
             overlays = values[before[self.overlay]], values[after[self.overlay]]
-            calls = (view.calls(step, message, *overlays) for view in self.views)
+            calls = [view.calls(step, message, *overlays) for view in self.views]
+            # Termination needs this. Only a heartbeat changes the links in a node's step.
+            if step.kind.is_node_step and overlays[0].links == overlays[1].links:
+                assert not any(call.step in MOBILITY for sequence in calls for call in sequence)
             self.sequences[key] = tuple(self.abstract.sequences[sequence] for sequence in calls)
         return self.sequences[key]
 
@@ -311,7 +318,7 @@ class RefinementCheck:
             result.scenarios += 1
             result.brokers = max(result.brokers, len(configs[0].scenario.brokers))
             for config in configs:
-                system = ScenarioSystem(replace(config, properties=PROPERTIES), self.mutant)
+                system = ScenarioSystem(replace(config, properties=(*PROPERTIES, TERMINATION)), self.mutant)
                 result.mismatch = system.builder().with_layout(partial(self.search, system))
                 if result.mismatch is not None:
                     return
@@ -334,6 +341,10 @@ class RefinementCheck:
         if search.mismatch is None and not exploration.complete:
             limit = exploration.stopped or f"more than {MAX_STATES:,} states"
             raise Undecided(f"the search of {system.name} stopped: {limit}")
+        if (lasso := search.counterexamples.get(TERMINATION)) and not self.result.divergence:
+            assert lasso.loop is not None
+            problem = f"The steps from number {lasso.loop + 1} on can repeat forever."
+            self.result.divergence = search.describe(lasso.steps, TERMINATION, problem)
         return search.mismatch
 
     def report_progress(self, name: str, progress: Progress) -> None:

@@ -20,47 +20,71 @@ from typing import Any
 
 import z3
 
-from .invariant import INVARIANT
+from .invariant import INVARIANT, has_number
 from .obligations import Obligation, transitions
-from .protocol import STEPS, has_bmig
-from .state import SUBSCRIBER, Node, State, Step
+from .protocol import MOBILITY, STEPS, change_filters, has_bmig
+from .state import SUBSCRIBER, Node, State, Step, is_broker
 from .terms import (
     NODE,
     SymbolicTable,
+    Term,
     arbitrary_state,
     are_brokers,
     formula,
-    in_state,
     nodes,
     paths,
+    restater,
     to_number,
     to_z3,
 )
 
-# ---- the forest ----------------------------------------------------------------------------------
+# ---- what stays fixed once moves stop ------------------------------------------------------------
 
 
 @dataclass(frozen=True)
-class Sides:
+class Frame:
     """A link from x to y cuts its tree in two. The brokers on y's side are *ahead* of it."""
 
     is_ahead: Any  # by (x, y, broker)
     size: Any  # by (x, y): how many brokers are ahead
+    newest: Any  # the subscriber's sequence number after the last move
+    owner: Any  # by number: the broker to which the subscriber attached with it
 
 
-def is_forest(state: State, sides: Sides) -> bool:
-    """Say what the proof needs of `sides`. Having no cycle is not first-order, but implies this."""
+def numbers_fit(state: State, frame: Frame) -> bool:
+    def fits(x: Node, y: Node) -> bool:
+        t = state.arrival[x]
+        is_bounded = frame.newest >= 1 and t <= frame.newest
+        is_bounded = is_bounded and state.turn_number[x, y] <= frame.newest
+        return is_bounded and (not has_number(state, x) or frame.owner[t] == x)
+
+    return state.every(fits)
+
+
+def numbers_are_read_off(state: State, frame: Frame) -> bool:
+    """Define the frame's numbers from a state. An owner is any broker that has the number."""
+
+    def has_owner(x: Node) -> bool:
+        owner = frame.owner[state.arrival[x]]
+        is_owner = has_number(state, owner) and state.arrival[owner] == state.arrival[x]
+        return not has_number(state, x) or (is_broker(owner) and is_owner)
+
+    return frame.newest == state.sequence_number and state.every(has_owner)
+
+
+def is_forest(state: State, frame: Frame) -> bool:
+    """Say what the proof needs of `frame`. Having no cycle is not first-order, but implies this."""
 
     def starts(x: Node, y: Node) -> bool:
         if not state.link[x, y]:
             return True
-        return sides.size[x, y] >= 0 and sides.is_ahead[x, y, y] and not sides.is_ahead[x, y, x]
+        return frame.size[x, y] >= 0 and frame.is_ahead[x, y, y] and not frame.is_ahead[x, y, x]
 
     def continues(x: Node, y: Node, z: Node, u: Node) -> bool:
         if not (state.link[x, y] and state.link[y, z] and z != x):
             return True
-        is_subset = sides.is_ahead[x, y, u] or not sides.is_ahead[y, z, u]
-        return is_subset and sides.size[y, z] < sides.size[x, y]
+        is_subset = frame.is_ahead[x, y, u] or not frame.is_ahead[y, z, u]
+        return is_subset and frame.size[y, z] < frame.size[x, y]
 
     return state.every(starts) and state.every(continues)
 
@@ -72,35 +96,31 @@ Rank = tuple[int, ...]
 
 @dataclass(frozen=True)
 class Work:
-    """A kind of pending work. Its items are at one broker, or on the channel between two."""
+    """A kind of pending work. The place of an item is a broker, a channel, or none."""
 
     count: Callable[..., int]  # of the state and the place
-    rank: Callable[..., Rank] = lambda state, sides, *place: ()
+    rank: Callable[..., Rank] = lambda state, frame, *place: ()
 
     @property
     def arity(self) -> int:
         return self.count.__code__.co_argcount - 1
 
 
-def turn_rank(state: State, sides: Sides, x: Node, y: Node) -> Rank:
+def turn_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
     """A TURN moves away from its sender, until a home broker sends it back with its own number.
 
     Either that number is newer, or the TURN has met the only home broker with its number.
     """
     t = state.turn_number[x, y]
-    is_homeward = state.some(
-        lambda u: (
-            state.next_hop[u] == SUBSCRIBER and state.arrival[u] == t and sides.is_ahead[x, y, u]
-        )
-    )
-    return state.sequence_number - t, is_homeward, sides.size[x, y]
+    is_homeward = frame.is_ahead[x, y, frame.owner[t]]
+    return frame.newest - t, is_homeward, frame.size[x, y]
 
 
-def pub_rank(state: State, sides: Sides, x: Node, y: Node) -> Rank:
+def pub_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
     """A PUB goes back at most once, because no two brokers point at each other."""
     if not state.link[x, y]:
         return 0, 0, 0  # it waits until x notices
-    return 1, state.next_hop[y] == x, sides.size[x, y]
+    return 1, state.next_hop[y] == x, frame.size[x, y]
 
 
 # From the lowest kind to the highest. A step may change the kinds below the one it takes at will.
@@ -113,16 +133,19 @@ WORK = (
     Work(lambda state, x: state.mig[x]),
     Work(lambda state, x: state.deserted[x]),
     Work(lambda state, x, y: state.half_open[x, y]),
+    Work(lambda state: not state.is_published),
 )
 
 
 # ---- obligations ---------------------------------------------------------------------------------
 
 
-def arbitrary_sides() -> Sides:
-    return Sides(
+def arbitrary_frame() -> Frame:
+    return Frame(
         is_ahead=SymbolicTable(z3.Function("is_ahead", NODE, NODE, NODE, z3.BoolSort())),
         size=SymbolicTable(z3.Function("size", NODE, NODE, z3.IntSort())),
+        newest=Term(z3.Int("newest")),
+        owner=SymbolicTable(z3.Function("owner", z3.IntSort(), NODE)),
     )
 
 
@@ -134,18 +157,22 @@ class Items:
         place = brokers[: work.arity]
         state = arbitrary_state()
         outcomes = paths(
-            lambda: (work.count(state, *place), *work.rank(state, arbitrary_sides(), *place))
+            lambda: (work.count(state, *place), *work.rank(state, arbitrary_frame(), *place))
         )
         cases = [[z3.If(path, to_number(n), 0) for n in numbers] for path, numbers in outcomes]
         self.kind = kind
         self.count, *self.rank = (z3.Sum(column) for column in zip(*cases, strict=True))
-        # `in_state` leaves constants alone, so these keep their values from before a step.
+        # `restater` leaves constants alone, so these keep their values from before a step.
         self.old_count = z3.FreshInt()
         self.old_rank = [z3.FreshInt() for _ in self.rank]
 
     def remember(self) -> z3.BoolRef:
         pairs = zip([self.old_count, *self.old_rank], [self.count, *self.rank], strict=True)
         return z3.And([old == value for old, value in pairs])
+
+    def is_natural(self) -> z3.BoolRef:
+        has_natural_rank = z3.And([part >= 0 for part in self.rank])
+        return z3.Or(self.count == 0, z3.And(self.count > 0, has_natural_rank))
 
     def is_below_old(self, other: Items) -> z3.BoolRef:
         if self.kind != other.kind:
@@ -171,34 +198,35 @@ def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
     return z3.And(claims)
 
 
-def premises() -> list[z3.BoolRef]:
-    """Return what termination assumes of a state: the invariant, and a forest."""
-    state = arbitrary_state()
-    invariant = [formula(conjunct, state) for conjunct in INVARIANT]
-    return [*invariant, formula(is_forest, state, arbitrary_sides())]
-
-
 def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
-    """Yield that ranks are natural numbers, and that each step but a move lowers the measure."""
+    """Yield that the measure is well founded, and falls unless the links or the subscriber move.
+
+    A change of filters may leave it as it is.
+    """
+    state = arbitrary_state()
+    frame = arbitrary_frame()
     x, y = nodes("x", "y")
     anywhere = [Items(kind, [x, y]) for kind in range(len(WORK))]
     taken = [Items(kind, nodes("a", "b")) for kind in range(len(WORK))]
-    given = [*premises(), are_brokers(x, y)]
-    are_natural = [
-        z3.And(items.count >= 0, z3.Or(items.count == 0, z3.And([n >= 0 for n in items.rank])))
-        for items in anywhere
-    ]
-    yield Obligation("ranks are natural numbers", given, z3.And(are_natural))
+    forest = formula(is_forest, state, frame)
+    fit = formula(numbers_fit, state, frame)
+    invariant = [formula(conjunct, state) for conjunct in INVARIANT]
+    was_linked = z3.Bool("was_linked")
+    keeps_link = to_z3(state.link[x, y]) == was_linked
+    remembered = [keeps_link, *(items.remember() for items in (*taken, *anywhere))]
+    premises = (*invariant, forest, fit, are_brokers(x, y), *remembered)
 
-    given = [*given, *(items.remember() for items in (*taken, *anywhere))]
-    link = to_z3(arbitrary_state().link[x, y])
-    decreases = descent(taken, anywhere)
+    read_off = formula(numbers_are_read_off, state, frame)
+    yield Obligation("the numbers fit a frame", (*invariant, read_off), fit)
+    are_natural = z3.And([items.is_natural() for items in anywhere])
+    yield Obligation("ranks are natural numbers", premises, are_natural)
+
+    falls = ("lowers", descent(taken, anywhere))
+    stays = ("does not raise", z3.And([items.has_not_grown() for items in anywhere]))
     for step in steps:
-        if step.is_move:
+        if step in MOBILITY:
             continue
-        # The links must stay, or `Sides` would differ from one step to the next.
-        cases = [
-            z3.Implies(path, z3.And(in_state(link, after) == link, in_state(decreases, after)))
-            for path, after in transitions(step)
-        ]
-        yield Obligation(f"{step.name} lowers the measure", given, z3.And(cases))
+        verb, claim = stays if step == change_filters else falls
+        afterwards = z3.And(keeps_link, fit, claim)
+        cases = [z3.Implies(path, restater(after)(afterwards)) for path, after in transitions(step)]
+        yield Obligation(f"{step.name} {verb} the measure", premises, z3.And(cases))

@@ -16,12 +16,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import product
 from typing import Any
 
 import z3
 
 from .invariant import INVARIANT, has_number
-from .obligations import Obligation, transitions
+from .obligations import Obligation, holds, transitions
 from .protocol import MOBILITY, STEPS, change_filters, has_bmig
 from .state import SUBSCRIBER, Node, State, Step, is_broker
 from .terms import (
@@ -48,17 +49,13 @@ class Frame:
     is_ahead: Any  # by (x, y, broker)
     size: Any  # by (x, y): how many brokers are ahead
     newest: Any  # the subscriber's sequence number after the last move
-    owner: Any  # by number: the broker to which the subscriber attached with it
+    owner: Any  # by number: the broker to which the subscriber attached with it, or else any
 
 
-def numbers_fit(state: State, frame: Frame) -> bool:
-    def fits(x: Node, y: Node) -> bool:
-        t = state.arrival[x]
-        is_bounded = frame.newest >= 1 and t <= frame.newest
-        is_bounded = is_bounded and state.turn_number[x, y] <= frame.newest
-        return is_bounded and (not has_number(state, x) or frame.owner[t] == x)
-
-    return state.every(fits)
+def numbers_fit(state: State, frame: Frame, x: Node, y: Node) -> bool:
+    t = state.arrival[x]
+    is_bounded = all(number <= frame.newest for number in (1, t, state.turn_number[x, y]))
+    return is_bounded and (not has_number(state, x) or frame.owner[t] == x)
 
 
 def numbers_are_read_off(state: State, frame: Frame) -> bool:
@@ -198,6 +195,23 @@ def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
     return z3.And(claims)
 
 
+def instances(premise: z3.BoolRef, terms: Sequence[Node], arity: int) -> z3.BoolRef:
+    """Weaken a premise: replace each `every` by its instances, or drop it if it exceeds `arity`.
+
+    Left to choose instances itself, Z3 needs anything from 0.1 s to forever for the same goal.
+    """
+    if z3.is_and(premise) or z3.is_or(premise):
+        parts = [instances(part, terms, arity) for part in premise.children()]
+        return z3.And(parts) if z3.is_and(premise) else z3.Or(parts)
+    if not (z3.is_quantifier(premise) and premise.is_forall()):
+        return premise
+    if premise.num_vars() > arity:
+        return z3.BoolVal(True)
+    body = premise.body()
+    choices = product(map(to_z3, terms), repeat=premise.num_vars())
+    return z3.And([z3.substitute_vars(body, *choice) for choice in choices])
+
+
 def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
     """Yield that the measure is well founded, and falls unless the links or the subscriber move.
 
@@ -205,19 +219,26 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
     """
     state = arbitrary_state()
     frame = arbitrary_frame()
-    x, y = nodes("x", "y")
-    anywhere = [Items(kind, [x, y]) for kind in range(len(WORK))]
-    taken = [Items(kind, nodes("a", "b")) for kind in range(len(WORK))]
+    a, b, x, y = nodes("a", "b", "x", "y")  # the step is at a and b; x and y are any place
+    invariant = [holds(conjunct) for conjunct in INVARIANT]
     forest = formula(is_forest, state, frame)
-    fit = formula(numbers_fit, state, frame)
-    invariant = [formula(conjunct, state) for conjunct in INVARIANT]
-    was_linked = z3.Bool("was_linked")
-    keeps_link = to_z3(state.link[x, y]) == was_linked
-    remembered = [keeps_link, *(items.remember() for items in (*taken, *anywhere))]
-    premises = (*invariant, forest, fit, are_brokers(x, y), *remembered)
-
+    fit = formula(numbers_fit, state, frame, x, y)
     read_off = formula(numbers_are_read_off, state, frame)
-    yield Obligation("the numbers fit a frame", (*invariant, read_off), fit)
+    yield Obligation("a frame exists", [*invariant, forest, read_off, are_brokers(x, y)], fit)
+
+    owner = frame.owner[state.turn_number[a, b]]
+    nearby = [a, b, x, y, state.next_hop[a], state.next_hop[b]]
+    all_fit = to_z3(state.every(lambda u, v: numbers_fit(state, frame, u, v)))
+    anywhere = [Items(kind, [x, y]) for kind in range(len(WORK))]
+    taken = [Items(kind, [a, b]) for kind in range(len(WORK))]
+    keeps_link = to_z3(state.link[x, y]) == z3.Bool("was_linked")
+    premises = [
+        are_brokers(x, y, owner),
+        *(instances(premise, nearby, arity=2) for premise in (*invariant, forest, all_fit)),
+        instances(forest, [a, b, state.next_hop[b], owner], arity=4),
+        keeps_link,
+        *(items.remember() for items in (*taken, *anywhere)),
+    ]
     are_natural = z3.And([items.is_natural() for items in anywhere])
     yield Obligation("ranks are natural numbers", premises, are_natural)
 
@@ -227,6 +248,6 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
         if step in MOBILITY:
             continue
         verb, claim = stays if step == change_filters else falls
-        afterwards = z3.And(keeps_link, fit, claim)
+        afterwards = z3.And(keeps_link, fit, claim)  # the same frame serves the next step
         cases = [z3.Implies(path, restater(after)(afterwards)) for path, after in transitions(step)]
         yield Obligation(f"{step.name} {verb} the measure", premises, z3.And(cases))

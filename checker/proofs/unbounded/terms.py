@@ -79,11 +79,17 @@ class _Path:
 
     choices: list[bool]
     conditions: list[z3.BoolRef] = field(default_factory=list)
+    tested: list[z3.BoolRef] = field(default_factory=list)  # by choice, simplified
 
     def decide(self, condition: z3.BoolRef) -> bool:
         simplified = z3.simplify(condition)
         if z3.is_true(simplified) or z3.is_false(simplified):
             return bool(z3.is_true(simplified))
+        # `a and b` returns a false `a`, which its caller then tests again.
+        for earlier, choice in zip(self.tested, self.choices, strict=False):
+            if earlier.eq(simplified):
+                return choice
+        self.tested.append(simplified)
         if len(self.conditions) == len(self.choices):
             self.choices.append(True)
         choice = self.choices[len(self.conditions)]

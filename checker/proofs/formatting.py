@@ -75,6 +75,15 @@ def format_unbounded(proofs: Sequence[Proof]) -> Iterator[str]:
             first, *rest = mismatch.lines()
             yield f"{protocol} departs from the abstract protocol {first}"
             yield from rest
+    endless = {
+        p.protocol: a.refinement.divergence for p, a in attempts if a.theorem.needs_termination
+    }
+    for protocol, divergence in endless.items():
+        if divergence is not None:
+            yield ""
+            first, *rest = divergence.lines()
+            yield f"{protocol} does not terminate {first}"
+            yield from rest
 
 
 def as_record(proof: Proof) -> dict[str, Any]:

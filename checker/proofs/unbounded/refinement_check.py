@@ -318,7 +318,9 @@ class RefinementCheck:
             result.scenarios += 1
             result.brokers = max(result.brokers, len(configs[0].scenario.brokers))
             for config in configs:
-                system = ScenarioSystem(replace(config, properties=(*PROPERTIES, TERMINATION)), self.mutant)
+                system = ScenarioSystem(
+                    replace(config, properties=(*PROPERTIES, TERMINATION)), self.mutant
+                )
                 result.mismatch = system.builder().with_layout(partial(self.search, system))
                 if result.mismatch is not None:
                     return

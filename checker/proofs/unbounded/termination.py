@@ -24,7 +24,7 @@ import z3
 from .invariant import INVARIANT, has_number
 from .obligations import Obligation, holds, transitions
 from .protocol import MOBILITY, STEPS, change_filters, has_bmig
-from .state import SUBSCRIBER, Node, State, Step, is_broker
+from .state import Node, State, Step, is_broker
 from .terms import (
     NODE,
     SymbolicTable,
@@ -198,7 +198,7 @@ def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
 def instances(premise: z3.BoolRef, terms: Sequence[Node], arity: int) -> z3.BoolRef:
     """Weaken a premise: replace each `every` by its instances, or drop it if it exceeds `arity`.
 
-    Left to choose instances itself, Z3 needs anything from 0.1 s to forever for the same goal.
+    With instances of its own choice, Z3 sometimes exceeds its limit on a goal that is easy.
     """
     if z3.is_and(premise) or z3.is_or(premise):
         parts = [instances(part, terms, arity) for part in premise.children()]
@@ -221,11 +221,11 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
     frame = arbitrary_frame()
     a, b, x, y = nodes("a", "b", "x", "y")  # the step is at a and b; x and y are any place
     invariant = [holds(conjunct) for conjunct in INVARIANT]
-    forest = formula(is_forest, state, frame)
     fit = formula(numbers_fit, state, frame, x, y)
     read_off = formula(numbers_are_read_off, state, frame)
-    yield Obligation("a frame exists", [*invariant, forest, read_off, are_brokers(x, y)], fit)
+    yield Obligation("the numbers fit a frame", [*invariant, read_off, are_brokers(x, y)], fit)
 
+    forest = formula(is_forest, state, frame)
     owner = frame.owner[state.turn_number[a, b]]
     nearby = [a, b, x, y, state.next_hop[a], state.next_hop[b]]
     all_fit = to_z3(state.every(lambda u, v: numbers_fit(state, frame, u, v)))
@@ -234,7 +234,7 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
     keeps_link = to_z3(state.link[x, y]) == z3.Bool("was_linked")
     premises = [
         are_brokers(x, y, owner),
-        *(instances(premise, nearby, arity=2) for premise in (*invariant, forest, all_fit)),
+        *(instances(premise, nearby, arity=3) for premise in (*invariant, forest, all_fit)),
         instances(forest, [a, b, state.next_hop[b], owner], arity=4),
         keeps_link,
         *(items.remember() for items in (*taken, *anywhere)),

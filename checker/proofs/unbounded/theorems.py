@@ -16,6 +16,7 @@ from .invariant import INVARIANT, Condition, arrows, at_least_one_copy, name_of,
 from .obligations import Obligation, holds, is_enabled, parameters, preservation
 from .protocol import STEPS
 from .state import LOST, SUBSCRIBER, VARIABLES, Node, State
+from .termination import termination
 from .terms import to_z3
 
 ASSUMPTIONS = (
@@ -133,6 +134,10 @@ class Theorem:
     lemmas: tuple[Lemma, ...]
     caveat: str = ""  # a few words, if the statement says less than the property does
 
+    @property
+    def needs_termination(self) -> bool:
+        return termination in self.lemmas
+
 
 THEOREMS = {
     "arrow": Theorem(
@@ -161,5 +166,17 @@ THEOREMS = {
         "no owed event is ever lost: it is in flight, queued or received. At quiescence it has"
         " arrived, unless it is queued outside the subscriber's component",
         (KEEPS, CONVERGES, FLUSHES, ARRIVES),
+    ),
+    "eventual-quiescence": Theorem(
+        "if moves stop and leave a finite forest, as the overlay does, then reversals and events"
+        " come to rest, in any order of steps and however late failures are detected. That the"
+        " exchange of filters ends is not proved, only checked",
+        (termination,),
+        caveat="not for filters",
+    ),
+    "eventual-delivery": Theorem(
+        "they come to rest in that way, and `delivered` holds at the end",
+        (termination, KEEPS, CONVERGES, FLUSHES, ARRIVES),
+        caveat="not for filters",
     ),
 }

@@ -57,7 +57,7 @@ class Transfer:
         if proof.obstacle is not None:
             return proof
         proof.refinement = self.refinement
-        proof.obstacle = self.why_not_transferable()
+        proof.obstacle = self.why_not_transferable(proof.theorem)
         try:
             proof.reached = self.find_violation(name)
             if proof.obstacle is None and isinstance(proof.reached, Witness):
@@ -80,9 +80,11 @@ class Transfer:
             observe=self.observe,
         )
 
-    def why_not_transferable(self) -> str | None:
+    def why_not_transferable(self, theorem: Theorem) -> str | None:
         if self.refinement.mismatch is not None:
             return "the handlers depart from the abstract protocol"
+        if theorem.needs_termination and self.refinement.divergence is not None:
+            return "the handlers can run forever"
         if not self.refinement.passed:
             return self.refinement.unfinished
         # A variant that singles out a node may do so beyond the scenarios that were checked.
@@ -96,9 +98,11 @@ class Transfer:
         """
         mismatch = self.refinement.mismatch
         is_modified = self.variant or self.mutant or self.readings not in NAMED_SETS.values()
-        if mismatch is None:
+        if THEOREMS[name].needs_termination and self.refinement.divergence is not None:
+            mismatch = self.refinement.divergence
+        elif mismatch is None:
             return self.witnesses[name] if is_modified else None
-        if mismatch.kind not in (name, "exception"):
+        elif mismatch.kind not in (name, "exception"):
             return self.witnesses[name]
         violation = Violation(mismatch.problem, ())
         return Witness(mismatch.scenario, "reliable", len(mismatch.path), violation, mismatch.world)

@@ -8,12 +8,17 @@ import pytest
 import z3
 
 from roamcheck.checker.proofs.unbounded import protocol
-from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts
-from roamcheck.checker.proofs.unbounded.obligations import Obligation, decide, transitions
+from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run, pending
+from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts, has_number
+from roamcheck.checker.proofs.unbounded.obligations import decide
 from roamcheck.checker.proofs.unbounded.state import SUBSCRIBER, State, Table, is_broker
-from roamcheck.checker.proofs.unbounded.termination import Sides, is_forest, premises, termination
-
-PROTOCOL_STEPS = [step for step in protocol.STEPS if not step.is_move]
+from roamcheck.checker.proofs.unbounded.termination import (
+    WORK,
+    Frame,
+    is_forest,
+    numbers_fit,
+    termination,
+)
 
 
 def line_after(*moves):
@@ -29,32 +34,32 @@ def line_after(*moves):
     return state
 
 
-def successors_without_moves(first):
-    graph = {}
-    pending = [first]
-    while pending:
-        state = pending.pop()
-        if state.key() not in graph:
-            following = [
-                step.after(state, *brokers)
-                for step in PROTOCOL_STEPS
-                for brokers in product(state.brokers, repeat=step.arity)
-                if step.guard(state, *brokers)
-            ]
-            graph[state.key()] = [successor.key() for successor in following]
-            pending += following
-    return graph
+def far_move():
+    return line_after((protocol.detach, "a"), (protocol.attach, "c"), (protocol.publish, "b"))
 
 
-def can_run_forever(state):
+def transitions_without_moves(first):
+    states = [first]
+    for state in states:
+        for step, brokers in pending(state):
+            successor = step.after(state, *brokers)
+            yield state, successor
+            if successor not in states:
+                states.append(successor)
+
+
+def can_run_forever(first):
+    order = TopologicalSorter()
+    for state, successor in transitions_without_moves(first):
+        order.add(successor.key(), state.key())
     try:
-        TopologicalSorter(successors_without_moves(state)).prepare()
+        order.prepare()
     except CycleError:
         return True
     return False
 
 
-def sides_of(state):
+def frame_of(state):
     def ahead(x, y):
         found = [y]
         for u in found:
@@ -63,30 +68,52 @@ def sides_of(state):
             ]
         return found
 
-    sides = Sides(Table(False), Table(0))
+    frame = Frame(Table(False), Table(0), state.sequence_number, Table(state.brokers[0]))
+    frame.owner.update({state.arrival[x]: x for x in state.brokers if has_number(state, x)})
     for x, y in state.link:
-        sides.size[x, y] = len(ahead(x, y))
-        sides.is_ahead.update({(x, y, u): True for u in ahead(x, y)})
-    return sides
+        frame.size[x, y] = len(ahead(x, y))
+        frame.is_ahead.update({(x, y, u): True for u in ahead(x, y)})
+    return frame
 
 
-def far_move():
-    return line_after((protocol.detach, "a"), (protocol.attach, "c"), (protocol.publish, "b"))
+def measure(state, frame):
+    """List the ranks from the highest down. Such lists compare as their multisets do."""
+    ranks = [
+        (kind, *work.rank(state, frame, *place))
+        for kind, work in enumerate(WORK)
+        for place in product(state.brokers, repeat=work.arity)
+        for _ in range(work.count(state, *place))
+    ]
+    return sorted(ranks, reverse=True)
+
+
+def refuted(steps):
+    return [claim.name for claim in termination(steps) if decide(claim) == z3.sat]
 
 
 @pytest.mark.integration
 def test_every_step_of_the_protocol_lowers_the_measure():
     obligations = list(termination())
-    assert len(obligations) == 1 + len(PROTOCOL_STEPS)
+    assert len(obligations) == 2 + len(protocol.STEPS) - len(protocol.MOBILITY)
     assert [claim.name for claim in obligations if decide(claim) != z3.unsat] == []
 
 
-@pytest.mark.integration
-def test_every_step_is_possible_on_a_forest():
-    given = premises()
-    for step in PROTOCOL_STEPS:
-        is_enabled = z3.Or([path for path, _ in transitions(step)])
-        assert decide(Obligation(step.name, given, z3.Not(is_enabled))) == z3.sat, step.name
+def test_the_measure_falls_in_concrete_runs_with_two_home_brokers():
+    first = far_move()
+    frame = frame_of(first)
+    transitions = list(transitions_without_moves(first))
+    assert any([*state.next_hop.values()].count(SUBSCRIBER) == 2 for state, _ in transitions)
+    assert all(measure(after, frame) < measure(before, frame) for before, after in transitions)
+    assert not can_run_forever(first)
+
+
+def test_the_example_run_takes_every_step_under_the_premises_of_termination():
+    state = State(BROKERS)
+    for step, brokers in example_run():
+        frame = frame_of(state)
+        assert is_forest(state, frame)
+        assert all(numbers_fit(state, frame, x, y) for x, y in product(BROKERS, repeat=2))
+        state = step.after(state, *brokers)
 
 
 def test_the_axioms_of_a_forest_hold_of_exactly_the_forests_on_four_brokers():
@@ -96,19 +123,16 @@ def test_the_axioms_of_a_forest_hold_of_exactly_the_forests_on_four_brokers():
         state = State("abcd")
         for x, y in links:
             state.link[x, y] = state.link[y, x] = True
-        if is_forest(state, sides_of(state)):
+        if is_forest(state, frame_of(state)):
             accepted.append(links)
     trees = 4**2  # Cayley's formula
     assert [sum(len(links) == n for links in accepted) for n in range(5)] == [1, 6, 15, trees, 0]
 
 
-def test_a_move_that_the_old_home_does_not_notice_ends():
-    assert not can_run_forever(far_move())
-
-
 def test_a_ring_never_becomes_quiescent():
-    graph = successors_without_moves(line_after((protocol.open_link, "c", "a")))
-    assert all(graph.values())
+    transitions = list(transitions_without_moves(line_after((protocol.open_link, "c", "a"))))
+    assert transitions
+    assert all(any(pending(successor)) for _, successor in transitions)
 
 
 def any_broker_sends_turn_back(state, i, z, t, turn=protocol.turn):
@@ -122,44 +146,40 @@ def old_home_never_yields(state, i, z, t, turn=protocol.turn):
     turn(state, i, z, state.arrival[i] if state.next_hop[i] == SUBSCRIBER else t)
 
 
-def pub_goes_back_to_its_sender(state, z, i):
-    state.pubs[z, i] -= 1
-    state.pubs[i, z] += 1
-
-
-def pub_is_handed_back(state, z, i):
-    state.pubs[z, i] -= 1
-    state.returned[z] += 1
-
-
 @pytest.mark.integration
 @pytest.mark.parametrize("bug", [any_broker_sends_turn_back, old_home_never_yields])
 def test_a_turn_that_never_ends_is_refuted(bug, monkeypatch):
     state = far_move()
     monkeypatch.setattr(protocol, "turn", bug)
     assert can_run_forever(state)
-    _, descent = termination([protocol.receive_turn])
-    assert decide(descent) == z3.sat
+    assert refuted([protocol.receive_turn]) == ["receive turn lowers the measure"]
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("bug", [pub_goes_back_to_its_sender, pub_is_handed_back])
-def test_a_pub_that_never_arrives_is_refuted(bug):
-    _, descent = termination([replace(protocol.receive_pub, effect=bug)])
-    assert decide(descent) == z3.sat
+def test_other_steps_that_could_repeat_forever_are_refuted():
+    def send_pub_back(state, z, i):
+        state.pubs[z, i] -= 1
+        state.pubs[i, z] += 1
 
+    def return_pub(state, z, i):
+        state.pubs[z, i] -= 1
+        state.returned[z] += 1
 
-@pytest.mark.integration
-def test_a_step_that_changes_nothing_is_refuted():
-    _, descent = termination([replace(protocol.deliver, effect=lambda state, i: None)])
-    assert decide(descent) == z3.sat
+    def do_nothing(state, i):
+        pass
 
-
-@pytest.mark.integration
-def test_a_step_that_changes_the_links_is_refuted():
     def reconnect(state, i, z):
         state.half_open[i, z] = False
         state.link[i, z] = True
 
-    _, descent = termination([replace(protocol.notice_failure, effect=reconnect)])
-    assert decide(descent) == z3.sat
+    def renumber(state, z, i):
+        state.turn_number[z, i] += 1
+
+    steps = [
+        replace(protocol.receive_pub, effect=send_pub_back),
+        replace(protocol.receive_pub, effect=return_pub),
+        replace(protocol.deliver, effect=do_nothing),
+        replace(protocol.notice_failure, effect=reconnect),
+        replace(protocol.receive_turn, effect=renumber),
+    ]
+    assert refuted(steps) == [f"{step.name} lowers the measure" for step in steps]

@@ -99,6 +99,12 @@ class FaultBudget:
         return f"the link {key[0]}→{key[1]}"
 
 
+def depends_on_fairness(net: Network) -> bool:
+    """Return whether a liveness property does, or the least probability of any violation."""
+    has_liveness = bool(net.eventually_always or net.leads_to or net.terminates)
+    return has_liveness or FaultBudget(net, "losses").is_random
+
+
 def charged(remaining: Any, accounts: Sequence[int]) -> float | Counters | None:
     """Return a number, or `Counters`, after one fault; None if an account is used up."""
     if not isinstance(remaining, tuple):

@@ -37,7 +37,7 @@ from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
 
 from .branching import EffectCache
-from .budget import BudgetCost
+from .budget import BudgetCost, depends_on_fairness
 from .dialling import Queue, peers_of
 from .execution import Outcome, StepExecution
 from .faults.registry import FAULTS
@@ -124,13 +124,7 @@ class NetworkCompiler(NetworkLayout):
         net = self.net
         if not self.policy.set_channels or EXPLICIT in self.branch_limits:
             return False
-        observers = (
-            net.when_quiescent,
-            net.eventually_always,
-            net.leads_to,
-            net.terminates,
-            self.breakable_links,
-        )
+        observers = net.when_quiescent, depends_on_fairness(net), self.breakable_links
         return PERSISTENT in self.branch_limits or not (any(observers) or net.capacity < ALL)
 
     def observe_channels(self) -> None:

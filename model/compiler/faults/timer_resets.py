@@ -1,7 +1,7 @@
 """`ResetTimer` without `latency`: a timer that is reset forever need not fire.
 
 Each reset flips a bit in the timer's fairness class, so that no class stays enabled. The bits
-matter only to liveness, and other networks do without them.
+matter only to liveness and to probabilities, and other checks do without them.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from roamcheck.model.compiler.budget import depends_on_fairness
 from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import SlotName
@@ -29,7 +30,7 @@ class TimerResets(Fault):
 
     @staticmethod
     def is_used(net: Network) -> bool:
-        return net.latency is None and bool(net.eventually_always or net.leads_to or net.terminates)
+        return net.latency is None and depends_on_fairness(net)
 
     def finish(self, execution: StepExecution) -> None:
         """Flip the bits of the timers that the step postponed; clear those of stopped timers."""

@@ -1,5 +1,6 @@
 """Probabilities of small networks and scenarios, against values that are derived by hand."""
 
+import asyncio
 from dataclasses import dataclass, replace
 from functools import partial
 from math import expm1, log1p
@@ -12,9 +13,11 @@ from roamcheck import (
     LATER,
     Crash,
     Inject,
+    LinkDown,
     Network,
     Node,
     Partition,
+    Program,
     ResetTimer,
     RoamcheckError,
     load,
@@ -203,6 +206,48 @@ def test_a_deferred_message_is_tossed_once():
     assert extremes(network, gets_one) == approx((1 - Q * Q, 1 - Q * Q))
 
 
+def test_a_message_in_flight_at_a_disconnect_is_returned_without_a_toss():
+    def is_accounted_for(source, sink):
+        return bool(source.back or sink.got)
+
+    network = pipe(moves=[LinkDown("source", "sink")], when_quiescent=[is_accounted_for])
+    assert extremes(network, is_accounted_for) == approx((0, P))
+
+
+def test_a_monitor_sees_only_the_messages_that_arrive():
+    class Monitor(Node):
+        count = 0
+
+        def arrived(self, sender, receiver, message):
+            self.count += 1
+
+    def sees_both(monitor):
+        return monitor.count == 2
+
+    nodes = {"source": Source((1, 2)), "sink": Sink(), "monitor": Monitor()}
+    network = Network(nodes, when_quiescent=[sees_both])
+    assert extremes(network, sees_both) == approx((1 - Q * Q, 1 - Q * Q))
+
+
+class Datagrams(Program, asyncio.DatagramProtocol):
+    got = ()
+
+    def datagram_received(self, data, address):
+        self.got += (data[0],)
+
+    async def main(self):
+        loop = asyncio.get_running_loop()
+        transport, _ = await loop.create_datagram_endpoint(lambda: self, ("0.0.0.0", 9))
+        for _ in range(2 * (self.name == "source")):
+            transport.sendto(bytes([1]), ("sink", 9))
+
+
+@pytest.mark.integration
+def test_datagrams_of_programs_are_tossed():
+    network = Network({"source": Datagrams(), "sink": Datagrams()}, when_quiescent=[gets_one])
+    assert extremes(network, gets_one)[0] == approx(P * P)
+
+
 def test_other_faults_are_the_schedulers():
     for fault in (Partition("source", "sink"), Crash("sink")):
         assert extremes(pipe(may=[fault]), gets_one) == approx((P, 1))
@@ -276,6 +321,24 @@ def test_listed_moves_happen_and_optional_ones_need_not():
         assert extremes(replace(network, moves=[move]), gets_nothing) == (1, 1)
         optional = replace(network, may=[move], at_most=1)
         assert extremes(optional, gets_nothing) == approx((Q, 1))
+
+
+def test_a_timer_that_is_restarted_forever_need_not_fire():
+    class Watchdog(Node):
+        has_barked = False
+
+        def start(self):
+            self.timeout("feed")
+
+        def timeout(self, name):
+            self.has_barked |= name == "bark"
+            self.set_timer("feed", 1)
+            self.set_timer("bark", 5)
+
+    def is_quiet(dog):
+        return not dog.has_barked
+
+    assert extremes(Network({"dog": Watchdog()}, always=[is_quiet]), is_quiet) == (0, 1)
 
 
 def test_every_step():
@@ -400,8 +463,9 @@ def migration(**keywords):
 def test_a_scenario_loses_events_unless_its_links_are_acknowledged():
     found = extremes(migration(), "delivered", 0.01)
     assert found == pytest.approx((3.901e-2, 7.669e-2), rel=1e-3)
-    acknowledged = migration(reading={"acknowledged-links": "on"})
-    result = solve(acknowledged, {("b1", "b2"): 0.01, ("b2", "b1"): 0.01})
+    acknowledged = migration(world="ideal", reading={"acknowledged-links": "on"})
+    result = solve(acknowledged, {("b1", "b2"): 0.01})
+    assert not result.warnings
     assert result.stats.complete
     assert result["eventual-delivery"].max == 0
 
@@ -427,6 +491,11 @@ def test_a_bad_loss_is_refused(loss):
 def test_unsupported_networks_are_refused_by_name(keywords, name):
     with pytest.raises(RoamcheckError, match=name):
         solve(pipe(**keywords))
+
+
+def test_a_heartbeat_overlay_is_refused_by_name():
+    with pytest.raises(RoamcheckError, match="heartbeat overlay"):
+        solve("late-heartbeat")
 
 
 def test_options_without_effect_are_refused():

@@ -25,7 +25,7 @@ from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
-from roamcheck.model.compiler.validation import validate_keywords, validate_network
+from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
@@ -194,17 +194,7 @@ class NetworkSystem(BuildableNetwork):
     def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
         if self.network.transport == "tcp":
             raise UsageError('probability cannot take transport="tcp": TCP loses no single message')
-        system = self.assuming(losses=AT_RANDOM if keys is None else dict.fromkeys(keys, AT_RANDOM))
-        network = system.network
-        if network.order == "any":
-            names = validate_network(network)[0]
-            budgets = FaultBudget(network, "losses"), FaultBudget(network, "duplicates")
-            # Such a channel keeps one of several equal messages, so one coin would lose them all.
-            if any(all(b.limit(u, v) == ALL for b in budgets) for u in names for v in names):
-                raise UsageError(
-                    'probability cannot take duplicates=ALL with order="any": give a number'
-                )
-        return system
+        return self.assuming(losses=AT_RANDOM if keys is None else dict.fromkeys(keys, AT_RANDOM))
 
     def on_sockets(self) -> Self:
         advice = "it runs by itself and writes no log; use `check` or `search`"

@@ -88,6 +88,7 @@ class Analysis:
     options: EngineOptions
     progress: Observer | None
     began: float
+    interrupted: bool = False  # it outlasts a restart that a deferred guard asks for
 
     def attempt(self, model: Model) -> list[ProbabilityResult]:
         skipped = self.skipped(model)
@@ -156,25 +157,25 @@ class Run:
         self.table = [dict.fromkeys(self.properties, NOTHING_KNOWN) for _ in analysis.losses]
         self.estimates: Estimates | None = None
         self.stopped: str | None = None
-        self.interrupted = False
         self.audit: Audit | None = None
 
     def finish(self) -> None:
         """Search, solve and audit. After an interrupt, only what is left of solving is done."""
         try:
-            self.explore()
+            if not self.analysis.interrupted:
+                self.explore()
         except KeyboardInterrupt:
-            self.interrupted = True
+            self.analysis.interrupted = True
         except MemoryError:
             self.search.ids.clear()  # free memory for the solver
             self.stopped = OUT_OF_MEMORY
         try:
             if self.stopped != SETTLED:
                 self.solve()
-            if not self.interrupted:
+            if not self.analysis.interrupted:
                 self.run_audit()
         except KeyboardInterrupt:
-            self.interrupted = True
+            self.analysis.interrupted = True
         except MemoryError:
             self.stopped = OUT_OF_MEMORY
 
@@ -273,7 +274,7 @@ class Run:
             transitions=len(search.graph.steps),
             depth=search.depth(len(search.states) - 1),
             complete=self.is_complete,
-            interrupted=self.interrupted,
+            interrupted=self.analysis.interrupted,
             stopped=self.stopped,
             bounds=search.model.describe_bounds() if search.pruned else None,
         )
@@ -282,8 +283,11 @@ class Run:
         """Yield what `check` would warn of if the properties held, and what only matters here."""
         search = self.search
         model = search.model
+        exploration = search.result(self.is_complete, self.analysis.interrupted)
+        is_waiting = self.estimates is not None and self.estimates.may_wait_forever()
         exploration = replace(
-            search.result(self.is_complete, self.interrupted),
+            exploration,
+            counts=replace(exploration.counts, waiting_cycles=int(is_waiting)),
             verdicts={prop.name: Holds() for prop in model.properties},
             bounded=False,  # the bounds cover the executions that leave a constraint
         )

@@ -60,6 +60,11 @@ class Estimates:
         process = self.shapes[self.shape(rates)].process
         return self.greatest(process, self.graph.only(UNEXPLORED), rates).upper
 
+    def may_wait_forever(self) -> bool:
+        """Return whether a scenario's protocol can keep its remaining moves waiting forever."""
+        shapes = self.shapes.values() if self.graph.model.is_scenario else ()
+        return any(each.components_avoiding(each.spent).states.any() for each in shapes)
+
     def probability(self, prop: Property, rates: Sequence[float]) -> PropertyProbability:
         objective = self.objective(prop, rates)
         process = objective.process

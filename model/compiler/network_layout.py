@@ -160,12 +160,15 @@ class NetworkLayout(NodeLayout):
         ]
         ends = [(u, v) for u in nodes for v in self.possible_peers[u]]
         repeating = frozenset(end for end in ends if self.duplicates.limit(*end) == ALL)
+        lossy = frozenset(end for end in ends if self.losses.limit(*end) == ALL)
+        if self.losses.is_random:  # equal messages must not be merged, since each has its own coin
+            repeating -= lossy
         policy = LinkPolicy(
             is_fifo=net.order == "fifo",
             synchronous=both_directions(net.synchronous),
             returns_in_flight=True,
             reports_losses=net.return_lost,
-            unlimited_losses=frozenset(end for end in ends if self.losses.limit(*end) == ALL),
+            unlimited_losses=lossy,
             has_random_losses=self.losses.is_random,
             set_channels=repeating if net.order == "any" else frozenset(),
             has_dialling=has_dialling,

@@ -182,11 +182,11 @@ def test_the_scheduler_picks_a_handlers_outcome():
     assert extremes(pipe(sink=Picky), gets_one) == approx((P, 1))
 
 
-def test_a_duplicate_gets_a_toss_of_its_own():
-    for order in ("fifo", "any"):
-        assert extremes(pipe(duplicates=2, order=order), gets_one) == approx((P**3, P))
-    unlimited = pipe(duplicates=ALL, sink=LatestOnly)
-    assert extremes(unlimited, gets_one) == approx((0, P))
+@pytest.mark.parametrize("order", ["fifo", "any"])
+def test_a_duplicate_gets_a_toss_of_its_own(order):
+    assert extremes(pipe(duplicates=2, order=order), gets_one) == approx((P**3, P))
+    unlimited = pipe(1, 1, duplicates=ALL, order=order, sink=LatestOnly)
+    assert extremes(unlimited, gets_one) == approx((0, P * P))
 
 
 @dataclass(frozen=True)
@@ -484,13 +484,9 @@ def test_a_bad_loss_is_refused(loss):
             probability_of(system, [P, loss])
 
 
-@pytest.mark.parametrize(
-    ("keywords", "name"),
-    [({"transport": "tcp"}, "tcp"), ({"order": "any", "duplicates": ALL}, "duplicates=ALL")],
-)
-def test_unsupported_networks_are_refused_by_name(keywords, name):
-    with pytest.raises(RoamcheckError, match=name):
-        solve(pipe(**keywords))
+def test_tcp_is_refused_by_name():
+    with pytest.raises(RoamcheckError, match='transport="tcp"'):
+        solve(pipe(transport="tcp"))
 
 
 def test_a_heartbeat_overlay_is_refused_by_name():

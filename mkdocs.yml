@@ -39,6 +39,7 @@ nav:
       - Glossary: docs/reference/glossary.md
       - Network semantics: docs/reference/networks.md
       - Faults and time: docs/reference/faults.md
+      - Probabilities under loss: docs/reference/probability.md
       - Class nodes: docs/reference/class-nodes.md
       - Programs: docs/reference/programs.md
       - State identity: docs/reference/state.md

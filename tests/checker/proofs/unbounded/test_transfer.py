@@ -1,0 +1,119 @@
+"""`prove` reports a theorem about the abstract protocol only for handlers that follow it."""
+
+import json
+
+import pytest
+
+from roamcheck.checker.proofs import arrow_links, witness
+from roamcheck.checker.proofs.unbounded import transfer
+from roamcheck.checker.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
+from roamcheck.checker.pubsub.scenario_files import load_scenario
+from support.commands import roamcheck
+
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("unbounded")]
+
+VARIANT = """
+from roamcheck import variant
+from roamcheck.spec.repaired import mftr_alg2_events as alg
+
+def on_pub(i, z, m, rules):
+    return alg.route(i, m.event, {targets}, z, rules)
+
+protocol = variant("mft-pubsub-r", {{alg.on_pub: on_pub}})
+"""
+
+
+@pytest.fixture
+def search_only(monkeypatch):
+    """Limit the search for a violation to the named scenarios, to save time."""
+
+    def limit(*names):
+        monkeypatch.setattr(witness, "scenarios_by_size", lambda: [*map(load_scenario, names)])
+
+    limit("client-there-and-back")
+    return limit
+
+
+def prove(name, *arguments, protocol="mft-pubsub-r"):
+    process = roamcheck("prove", protocol, "--property", name, *arguments, "--json", "-")
+    return process.returncode, json.loads(process.stdout)
+
+
+def write_variant(tmp_path, targets):
+    path = tmp_path / "mine.py"
+    path.write_text(VARIANT.format(targets=targets))
+    return str(path)
+
+
+def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monkeypatch):
+    monkeypatch.setattr(arrow_links, "induct", lambda *_, **__: None)  # it has tests of its own
+    process = roamcheck("prove", "mft-pubsub-r", "--json", str(tmp_path / "proofs.json"))
+    assert process.returncode == 0, process.stderr
+    records = map(json.loads, (tmp_path / "proofs.json").read_text().splitlines())
+    proved = {r["property"]: r["unbounded"] for r in records if r["verdict"] == "proved"}
+    assert proved.keys() == THEOREMS.keys()
+    text = " ".join(process.stdout.split())
+    for record in proved.values():
+        assert record["proved"]
+        assert record["obligations"] > 100
+        assert record["refinement"]["passed"]
+        assert record["statement"] in text
+    assert all(assumption in text for assumption in ASSUMPTIONS)
+    assert "CHECKED on small sizes, not proved" in text
+
+
+def test_a_variant_that_behaves_like_the_original_gets_the_proof(tmp_path, search_only):
+    code, record = prove("delivered", protocol=write_variant(tmp_path, "list(m.targets)"))
+    assert (code, record["verdict"]) == (0, "proved")
+
+
+def test_a_variant_that_singles_out_a_broker_gets_no_proof(tmp_path, search_only):
+    path = write_variant(tmp_path, "() if i.me == 'b99' else m.targets")
+    code, record = prove("delivered", protocol=path)
+    assert (code, record["verdict"]) == (3, "unknown")
+    assert "names b99" in record["why"]
+
+
+def test_a_mutant_that_departs_is_violated_or_unknown_and_its_step_is_printed(search_only):
+    search_only("hunt-overlap-queue")
+    names = ["--property=no-duplicate", "--property=routing-converged"]
+    process = roamcheck("prove", "mft-pubsub-r", "--mutant=mftr-2-l30-copy-kept", *names)
+    text = " ".join(process.stdout.split())
+    assert process.returncode == 1
+    assert "violated" in text
+    assert "unknown" in text
+    assert "the last step stands for receive pub" in text
+    assert "PROVED" not in text
+
+
+def test_a_mutant_that_fails_only_outside_the_abstraction_is_violated(search_only):
+    search_only("cut-off-while-subscribing")
+    code, record = prove("routing-converged", "--mutant=mftr-4-l96-no-claim")
+    assert (code, record["verdict"]) == (1, "violated")
+    assert not record["unbounded"]["proved"]
+
+
+@pytest.mark.parametrize("reading", ["custody=on", "acknowledged-links=on", "old-link=drains"])
+def test_a_reading_outside_the_assumptions_says_so(reading):
+    _, record = prove("no-duplicate", "--reading", reading)
+    assert record["verdict"] == "not-applicable"
+    assert reading.split("=")[0] in record["why"]
+
+
+def test_another_protocol_gets_no_proof():
+    _, record = prove("no-duplicate", protocol="mft-pubsub")
+    assert record["why"] == "it has a proof only for mft-pubsub-r"
+
+
+def test_a_proof_that_runs_out_of_time_is_unknown():
+    code, record = prove("no-duplicate", "--timeout=0.001")
+    assert (code, record["verdict"], record["why"]) == (3, "unknown", "out of time")
+
+
+def test_arrow_keeps_its_bounded_proof_if_the_other_one_fails(monkeypatch):
+    monkeypatch.setattr(arrow_links, "induct", lambda *_, **__: None)
+    monkeypatch.setattr(transfer, "check_refinement", lambda *_, **__: transfer.Refinement())
+    code, record = prove("arrow")
+    assert (code, record["verdict"]) == (0, "proved")
+    assert record["why"].startswith("only for up to five brokers")
+    assert not record["unbounded"]["proved"]

@@ -1,6 +1,9 @@
 """Run and time `roamcheck prove` for every protocol under both sets of readings.
 
-python benchmarks/proofs.py [--keep]     --keep writes benchmarks/results/proofs.json
+python benchmarks/proofs.py [--keep] [PROTOCOL ...]
+
+--keep writes benchmarks/results/proofs.json. The stored rows of other protocols stay. Times are
+CPU seconds. The proofs of the abstract protocol are shared, and count towards their first row.
 """
 
 from __future__ import annotations
@@ -29,13 +32,22 @@ def main() -> int:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--keep", action="store_true", help="write the results")
+    parser.add_argument("protocols", nargs="*", default=list(PROTOCOLS), metavar="PROTOCOL")
     args = parser.parse_args()
-    started, rows, prover = time.monotonic(), [], Prover()
+    rows = []
+    prover = Prover()
+    clock = time.process_time()
     for label in NAMED_SETS:
-        for protocol in PROTOCOLS:
+        for protocol in args.protocols:
             for proof in prover.prove(protocol, *select_readings(label, {}, protocol)):
+                proof.seconds = time.process_time() - clock
+                clock += proof.seconds
                 record = as_record(proof)
-                rows.append({name: value for name, value in record.items() if name != "readings"})
+                del record["readings"]
+                if "unbounded" in record:  # keep the figures, and leave the prose to `prove`
+                    kept = ("proved", "obligations", "refinement")
+                    record["unbounded"] = {key: record["unbounded"][key] for key in kept}
+                rows.append(record)
                 reached = record["explorer"]
                 where = (
                     ""
@@ -47,9 +59,14 @@ def main() -> int:
                     f" {proof.verdict:14} {proof.paths:>8,} {where}",
                     flush=True,
                 )
-    seconds = round(time.monotonic() - started, 1)
-    print(f"{seconds} s in all")
+    print(f"{sum(row['seconds'] for row in rows):.1f} s in all")
     if args.keep:
+        stored = json.loads(RESULTS.read_text(encoding="utf-8"))["proofs"]
+        rows += [row for row in stored if row["protocol"] not in args.protocols]
+        rows.sort(
+            key=lambda row: ([*NAMED_SETS].index(row["set"]), [*PROTOCOLS].index(row["protocol"]))
+        )
+        seconds = round(sum(row["seconds"] for row in rows), 1)
         versions = {
             "roamcheck": __version__,
             "python": platform.python_version(),

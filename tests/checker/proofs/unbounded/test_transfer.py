@@ -5,7 +5,8 @@ import json
 import pytest
 
 from roamcheck.checker.proofs import arrow_links, witness
-from roamcheck.checker.proofs.unbounded import transfer
+from roamcheck.checker.proofs.unbounded import refinement_check, transfer
+from roamcheck.checker.proofs.unbounded.scenarios import tour
 from roamcheck.checker.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from support.commands import roamcheck
@@ -25,7 +26,8 @@ protocol = variant("mft-pubsub-r", {{alg.on_pub: on_pub}})
 
 @pytest.fixture
 def search_only(monkeypatch):
-    """Limit the search for a violation to the named scenarios, to save time."""
+    """To save time, compare on one scenario, and seek a violation only in the named ones."""
+    monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: [tour()])
 
     def limit(*names):
         monkeypatch.setattr(witness, "scenarios_by_size", lambda: [*map(load_scenario, names)])
@@ -87,9 +89,10 @@ def test_a_mutant_that_departs_is_violated_or_unknown_and_its_step_is_printed(se
 
 
 def test_a_mutant_that_fails_only_outside_the_abstraction_is_violated(search_only):
-    search_only("cut-off-while-subscribing")
-    code, record = prove("routing-converged", "--mutant=mftr-4-l96-no-claim")
+    search_only("moves-to-a-joining-broker")
+    code, record = prove("routing-converged", "--mutant=mftr-3-l64-never")
     assert (code, record["verdict"]) == (1, "violated")
+    assert record["unbounded"]["refinement"]["passed"]
     assert not record["unbounded"]["proved"]
 
 

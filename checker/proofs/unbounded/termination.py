@@ -24,7 +24,7 @@ import z3
 from .invariant import INVARIANT, has_number
 from .obligations import Obligation, holds, transitions
 from .protocol import MOBILITY, STEPS, change_filters, has_bmig
-from .state import Node, State, Step, is_broker
+from .state import SUBSCRIBER, Node, State, Step, is_broker
 from .terms import (
     NODE,
     SymbolicTable,
@@ -55,7 +55,8 @@ class Frame:
 def numbers_fit(state: State, frame: Frame, x: Node, y: Node) -> bool:
     t = state.arrival[x]
     is_bounded = all(number <= frame.newest for number in (1, t, state.turn_number[x, y]))
-    return is_bounded and (not has_number(state, x) or frame.owner[t] == x)
+    may_reject = state.next_hop[x] == SUBSCRIBER or state.mig[x]
+    return is_bounded and (not may_reject or frame.owner[t] == x)
 
 
 def numbers_are_read_off(state: State, frame: Frame) -> bool:
@@ -195,17 +196,17 @@ def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
     return z3.And(claims)
 
 
-def instances(premise: z3.BoolRef, terms: Sequence[Node], arity: int) -> z3.BoolRef:
-    """Weaken a premise: replace each `every` by its instances, or drop it if it exceeds `arity`.
+def instances(premise: z3.BoolRef, terms: Sequence[Node]) -> z3.BoolRef:
+    """Weaken a premise: replace each `every` by its instances, or drop it if terms are too few.
 
     With instances of its own choice, Z3 sometimes exceeds its limit on a goal that is easy.
     """
     if z3.is_and(premise) or z3.is_or(premise):
-        parts = [instances(part, terms, arity) for part in premise.children()]
+        parts = [instances(part, terms) for part in premise.children()]
         return z3.And(parts) if z3.is_and(premise) else z3.Or(parts)
     if not (z3.is_quantifier(premise) and premise.is_forall()):
         return premise
-    if premise.num_vars() > arity:
+    if premise.num_vars() > len(terms):
         return z3.BoolVal(True)
     body = premise.body()
     choices = product(map(to_z3, terms), repeat=premise.num_vars())
@@ -227,15 +228,15 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
 
     forest = formula(is_forest, state, frame)
     owner = frame.owner[state.turn_number[a, b]]
-    nearby = [a, b, x, y, state.next_hop[a], state.next_hop[b]]
+    pairs = ([a, state.next_hop[a]], [a, b], [b, state.next_hop[b]], [x, y])
     all_fit = to_z3(state.every(lambda u, v: numbers_fit(state, frame, u, v)))
     anywhere = [Items(kind, [x, y]) for kind in range(len(WORK))]
     taken = [Items(kind, [a, b]) for kind in range(len(WORK))]
     keeps_link = to_z3(state.link[x, y]) == z3.Bool("was_linked")
     premises = [
         are_brokers(x, y, owner),
-        *(instances(premise, nearby, arity=3) for premise in (*invariant, forest, all_fit)),
-        instances(forest, [a, b, state.next_hop[b], owner], arity=4),
+        *(instances(z3.And(*invariant, forest, all_fit), pair) for pair in pairs),
+        instances(forest, [a, b, state.next_hop[b], owner]),
         keeps_link,
         *(items.remember() for items in (*taken, *anywhere)),
     ]

@@ -94,9 +94,9 @@ def prove(
     The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
     timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
 
-    For mft-pubsub-r, arrow, no-duplicate, delivered and the convergence of routing are proved for
-    any number of brokers. That proof is about an abstract protocol, with which the handlers are
-    compared in small scenarios.
+    For mft-pubsub-r, arrow, no-duplicate, delivered, the convergence of routing and termination are
+    proved for any number of brokers. That proof is about an abstract protocol, with which the
+    handlers are compared in small scenarios.
 
     If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.

@@ -49,7 +49,7 @@ class Frame:
     is_ahead: Any  # by (x, y, broker)
     size: Any  # by (x, y): how many brokers are ahead
     newest: Any  # the subscriber's sequence number after the last move
-    owner: Any  # by number: the broker to which the subscriber attached with it, or else any
+    owner: Any  # by number: the broker to which the subscriber attached with it, or any broker
 
 
 def numbers_fit(state: State, frame: Frame, x: Node, y: Node) -> bool:

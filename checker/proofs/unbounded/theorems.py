@@ -175,7 +175,8 @@ THEOREMS = {
         caveat="not for filters",
     ),
     "eventual-delivery": Theorem(
-        "they come to rest in that way, and `delivered` holds at the end",
+        "if moves stop and leave a finite forest, an owed event arrives, unless it ends in a queue"
+        " outside the subscriber's component. That the exchange of filters ends is only checked",
         (termination, KEEPS, CONVERGES, FLUSHES, ARRIVES),
         caveat="not for filters",
     ),

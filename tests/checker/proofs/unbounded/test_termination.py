@@ -1,5 +1,6 @@
 """The termination proof, against concrete runs of the same abstract steps."""
 
+import re
 from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
 from itertools import combinations, product
@@ -7,10 +8,12 @@ from itertools import combinations, product
 import pytest
 import z3
 
-from roamcheck.checker.proofs.unbounded import protocol
+from roamcheck.checker.proofs import witness
+from roamcheck.checker.proofs.unbounded import protocol, transfer
 from roamcheck.checker.proofs.unbounded.example import BROKERS, example_run, pending
 from roamcheck.checker.proofs.unbounded.invariant import broken_conjuncts, has_number
 from roamcheck.checker.proofs.unbounded.obligations import decide
+from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement
 from roamcheck.checker.proofs.unbounded.state import SUBSCRIBER, State, Table, is_broker
 from roamcheck.checker.proofs.unbounded.termination import (
     WORK,
@@ -19,6 +22,23 @@ from roamcheck.checker.proofs.unbounded.termination import (
     numbers_fit,
     termination,
 )
+from roamcheck.checker.pubsub.scenario_files import load_scenario
+from support.commands import roamcheck
+
+# No abstract step stands for a BQUERY, so only the search for cycles can find this fault.
+ECHO = """
+from roamcheck import variant
+from roamcheck.spec.repaired import mftr_alg3_filters as alg
+from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
+
+def on_bquery(i, z, m, rules):
+    s = m.subscriber
+    reply = (alg.send_filters(i, s, z, False),) if i.number(s) > m.t else ()
+    return Reaction(i, (*reply, Send(z, type(m)(s, i.number(s)))))
+
+protocol = variant("mft-pubsub-r", {alg.on_bquery: on_bquery})
+"""
 
 
 def line_after(*moves):
@@ -183,3 +203,22 @@ def test_other_steps_that_could_repeat_forever_are_refuted():
         replace(protocol.receive_turn, effect=renumber),
     ]
     assert refuted(steps) == [f"{step.name} lowers the measure" for step in steps]
+
+
+@pytest.mark.integration
+def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, monkeypatch):
+    def check_one_scenario(*arguments, **options):
+        scenarios = [load_scenario("branch-cut-off-unsubscribes")]
+        refinement = check_refinement(*arguments, **options, scenarios=scenarios)
+        return replace(refinement, unfinished=None)  # one scenario cannot take every step
+
+    monkeypatch.setattr(transfer, "check_refinement", check_one_scenario)
+    monkeypatch.setattr(transfer.Transfer, "prove_lemma", lambda self, lemma: 0)
+    monkeypatch.setattr(witness, "scenarios_by_size", list)
+    path = tmp_path / "echo.py"
+    path.write_text(ECHO)
+    names = ["no-duplicate", "eventual-quiescence", "eventual-delivery"]
+    process = roamcheck("prove", str(path), *(f"--property={name}" for name in names))
+    verdicts = dict(re.findall(r"printed +(\S+) +(\w+)", process.stdout))
+    assert verdicts == dict(zip(names, ["proved", "violated", "violated"], strict=True))
+    assert "can repeat forever" in process.stdout

@@ -39,10 +39,10 @@ from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario import Scenario
+from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.readings import PRINTED, Readings
 
 from .abstraction import Call, Fact, View, abstract_state
-from .invariant import broken_conjuncts
 from .protocol import MOBILITY, STEPS
 from .scenarios import (
     all_scenarios,
@@ -52,6 +52,7 @@ from .scenarios import (
     why_skipped,
 )
 from .state import Node, State
+from .theorems import is_initial
 
 # The real counterparts of what is proved. well-formed ties the routing entries to the next hops.
 PROPERTIES = (
@@ -75,6 +76,7 @@ class Mismatch:
 
     scenario: str
     world: str
+    start: str  # the initial links and subscribers, since an enumerated scenario has no file
     path: Sequence[str]  # its steps, as sentences; the last one is at fault
     kind: str  # "initial state", "step", "quiescence", "exception", or the name of a property
     problem: str
@@ -82,7 +84,7 @@ class Mismatch:
 
     def lines(self) -> list[str]:
         return [
-            f"in {self.scenario} (world {self.world}):",
+            f"in {self.scenario} (world {self.world}; {self.start}):",
             *(f"  {number:2}  {step}" for number, step in enumerate(self.path, 1)),
             self.problem,
             *(f"  {difference}" for difference in self.differences),
@@ -256,9 +258,9 @@ class RefinementSearch(MemoizedSearch):
 
     def check_initial_state(self) -> None:
         for view, image in zip(self.views, self.images[0], strict=True):
-            if broken := broken_conjuncts(self.abstract.states[image]):
-                problem = f"For {view}, the first state is no abstract initial state:"
-                self.fail((), "initial state", problem, broken)
+            if not is_initial(self.abstract.states[image]):
+                problem = f"For {view}, the first state is not an abstract initial state."
+                self.fail((), "initial state", problem)
 
     def check_quiescence(self, i: int) -> None:
         vector = self.state(self.states[i])
@@ -295,7 +297,10 @@ class RefinementSearch(MemoizedSearch):
         trace = build_trace(system, self.model, Execution(tuple(steps)), engine="memoized")
         path = [system.presenter.headline(step) for step in trace.steps]
         world = system.config.assume.world_text()
-        return Mismatch(system.name, world, path, kind, problem, differences)
+        scenario = system.config.scenario
+        links = [f"{u}–{v}" for u, v in scenario.links]
+        start = ", ".join([*links, *(f"{s.name} at {s.at}" for s in scenario.subscribers if s.at)])
+        return Mismatch(system.name, world, start, path, kind, problem, differences)
 
 
 @dataclass
@@ -330,7 +335,14 @@ class RefinementCheck:
         if brokers not in self.graphs:
             self.graphs[brokers] = AbstractGraph(brokers, self.result.exercised)
         search = RefinementSearch(system, model, world, self.graphs[brokers])
-        exploration = search.explore(partial(self.report_progress, system.name))
+        try:
+            exploration = search.explore(partial(self.report_progress, system.name))
+        except (AttributeError, LookupError, TypeError, ValueError) as error:
+            # Not a handler's own exception, which the search returns: the map or a property failed.
+            if not world.is_variant or isinstance(error, RoamcheckError):
+                raise
+            problem = f"the variant makes a malformed message or state in {system.name}"
+            raise Undecided(f"{problem} ({summarize(error)})") from error
         self.result.states += exploration.counts.states
         self.result.transitions += exploration.counts.transitions
         if exploration.interrupted:

@@ -46,27 +46,33 @@ QUICK = (
 # Benchmarks for the compiled engine. They repeat the moves of peers-b with more clients.
 TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
 ENUMERATED = space.EnumerationBounds(
-    sizes=(space.ScenarioSize(brokers=3, moves=2),),
+    sizes=(
+        space.ScenarioSize(brokers=2, moves=2),
+        space.ScenarioSize(brokers=3, moves=1),
+        space.ScenarioSize(brokers=4, moves=1),
+    ),
     kinds=(space.CLIENT_MOVE, space.LINK_DOWN, space.MIGRATE, space.MERGE, space.DURABLE),
     ordered=False,  # concurrent moves have the executions of every order
 )
 
 
-def tour() -> Scenario:
-    text = (resources.files(__package__) / "tour.toml").read_text(encoding="utf-8")
-    return parse_scenario(text, where="tour.toml")
+def own_scenarios() -> Iterator[Scenario]:
+    """Yield the scenarios that lie beside this module."""
+    for name in ("stale-filters.toml", "tour.toml"):
+        text = (resources.files(__package__) / name).read_text(encoding="utf-8")
+        yield parse_scenario(text, where=name)
 
 
 def quick_scenarios() -> Iterator[Scenario]:
     """Yield scenarios that take seconds, and in which every relevant mutant fails."""
     yield from map(load_scenario, QUICK)
-    yield tour()
+    yield from own_scenarios()
 
 
 def all_scenarios() -> Iterator[Scenario]:
     """Yield the bundled scenarios, and one for each isomorphism class within `ENUMERATED`."""
     yield from map(load_scenario, bundled_scenarios())
-    yield tour()
+    yield from own_scenarios()
     for number, candidate in enumerate(enumerate_scenarios(ENUMERATED), 1):
         yield space.to_scenario(candidate, f"enumerated-{number}")
 

@@ -40,7 +40,7 @@ def is_initial(state: State) -> bool:
 
     def is_unused(x: Node, y: Node) -> bool:
         for name, declared in VARIABLES.items():
-            if name not in ("link", "attached", "next_hop"):
+            if name not in ("link", "attached", "next_hop", "sequence_number"):
                 value = getattr(state, name)
                 if declared["arity"]:
                     value = value[(x, y) if declared["arity"] == 2 else x]
@@ -53,7 +53,8 @@ def is_initial(state: State) -> bool:
         return arrows(state, x, y) + arrows(state, y, x) == (1 if is_link else 0)
 
     return (
-        state.every(is_unused)
+        state.sequence_number >= 1  # the subscriber has sent one SUB per filter
+        and state.every(is_unused)
         and state.every(is_routed)
         and state.every(lambda x: state.attached[x] == (state.next_hop[x] == SUBSCRIBER))
         and state.every(lambda x, y: x == y or not (state.attached[x] and state.attached[y]))

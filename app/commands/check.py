@@ -37,6 +37,7 @@ from roamcheck.checker.verdicts.exit_code import worst
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.interface import StepKind
 from roamcheck.model.worlds import WORLDS
+from roamcheck.nodes.errors import UsageError
 
 from .papers.costs import cost_option, cost_record, countable_config, print_cost
 from .papers.enumerate import (
@@ -343,7 +344,22 @@ def check_target(
         if costs:
             print_cost(costs["cost"])
         reporter.print_traces(result)
+        # Advice is for a person; in a log it is noise.
+        if sys.stdout.isatty() and is_violated_by_loss(result):
+            report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
+
+
+def is_violated_by_loss(result: Result) -> bool:
+    """Return whether a counterexample loses a message, in a model that `probability` takes."""
+    traces = (trace for name, trace in result.traces.items() if result[name].failed)
+    if not any(step.action == "lose" for trace in traces for step in trace.steps):
+        return False
+    try:
+        result.system.with_random_losses(None)
+    except UsageError:
+        return False
+    return True
 
 
 def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:

@@ -132,6 +132,8 @@ def probability(
     worlds = WORLDS if options["world"] == BOTH_WORLDS else (options["world"],)
     if at_most is not None and isnan(at_most):  # it passes click's range check
         raise UsageError("--at-most: expected a probability from 0 to 1, got nan")
+    if options["radio"] == "reliable":
+        raise UsageError("--radio reliable conflicts with --loss; write --loss 0")
     if plot is not None:
         if len(targets) * len(worlds) > 1:
             raise UsageError("--plot needs a single MODEL in a single world")

@@ -30,6 +30,7 @@ nav:
       - Testing with pytest: docs/guides/tests.md
       - Continuous integration: docs/guides/ci.md
       - Traces: docs/guides/traces.md
+      - Probabilities: docs/guides/probability.md
       - Simulation: docs/guides/simulate.md
       - Running nodes: docs/guides/run.md
       - Large state spaces: docs/guides/large.md

@@ -6,7 +6,6 @@ A logarithmic axis has no place for 0, so zeros get a row or column of their own
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import cycle
 from math import ceil, floor, log10
 from pathlib import Path
 from textwrap import wrap
@@ -122,9 +121,12 @@ def draw_plot(results: Sequence[ProbabilityResult]) -> str:
     parts = [*title, *subtitle, *draw_axes(x, y, bottom, f"loss rate of {key}" if key else "")]
 
     row = bottom + 60  # the height of the next line of the legend
-    for (curve, names), colour in zip(curves.items(), cycle(COLOURS)):
+    for index, (curve, names) in enumerate(curves.items()):
+        colour = COLOURS[index % len(COLOURS)]
+        # Dots shrink from curve to curve, so that a nearly equal one does not hide another.
+        radius = 3 + min(1.5, 5 / len(curves)) * (len(curves) - 1 - index)
         swatch = f'<rect x="16" y="{row - 2}" width="18" height="4"/>'
-        marks = "".join(draw_curve([*map(x, rates)], y, curve))
+        marks = "".join(draw_curve([*map(x, rates)], y, curve, radius))
         parts.append(f'<g stroke="{colour}" fill="{colour}">{marks}{swatch}</g>')
         label = text_lines([", ".join(names)], 42, row)
         parts += label
@@ -177,7 +179,9 @@ def draw_axes(x: LogAxis, y: LogAxis, bottom: float, x_label: str) -> Iterator[s
     yield f'<g transform="rotate(-90)">{label}</g>'
 
 
-def draw_curve(xs: Sequence[float], y: LogAxis, curve: Sequence[Band]) -> Iterator[str]:
+def draw_curve(
+    xs: Sequence[float], y: LogAxis, curve: Sequence[Band], radius: float
+) -> Iterator[str]:
     """Yield the band between min and max, its two edges, and a dot for each computed value."""
     upper = [(x, y(band.max)) for x, band in zip(xs, curve, strict=True)]
     lower = [(x, y(band.min)) for x, band in zip(xs, curve, strict=True)]
@@ -186,7 +190,7 @@ def draw_curve(xs: Sequence[float], y: LogAxis, curve: Sequence[Band]) -> Iterat
         yield f'<polyline class="{name}" points="{coordinates(points)}"/>'
         for (cx, cy), band in zip(points, curve, strict=True):
             css_class = "" if band.is_exact else ' class="bound"'
-            yield f'<circle{css_class} cx="{cx:.1f}" cy="{cy:.1f}" r="3"/>'
+            yield f'<circle{css_class} cx="{cx:.1f}" cy="{cy:.1f}" r="{radius:.1f}"/>'
 
 
 def coordinates(points: Iterable[Point]) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from decimal import Decimal
 from itertools import product
 from typing import TypeAlias
 
@@ -47,9 +48,10 @@ def parse_key(text: str, argument: str) -> Key:
 
 def parse_rate(text: str, argument: str) -> float:
     try:
-        if 0 <= float(text) <= 1:
-            return abs(float(text))  # not -0.0
-    except ValueError:
+        rate = float(text)
+        if 0 < rate <= 1 or (rate == 0 and not Decimal(text)):  # 1e-400 must not become 0
+            return abs(rate)  # not -0.0
+    except (ValueError, ArithmeticError):
         pass
     # A shell reads the rest of an unquoted a->b=0.01 as a redirection.
     hint = "; put quotes around a key with ->" if text.endswith("-") else ", such as 0.01"

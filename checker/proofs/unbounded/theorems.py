@@ -173,12 +173,12 @@ THEOREMS = {
         " come to rest, in any order of steps and however late failures are detected. That the"
         " exchange of filters ends is not proved, only checked",
         (termination,),
-        caveat="not for filters",
+        caveat="not filters",
     ),
     "eventual-delivery": Theorem(
         "if moves stop and leave a finite forest, an owed event arrives, unless it ends in a queue"
         " outside the subscriber's component. That the exchange of filters ends is only checked",
         (termination, KEEPS, CONVERGES, FLUSHES, ARRIVES),
-        caveat="not for filters",
+        caveat="not filters",
     ),
 }

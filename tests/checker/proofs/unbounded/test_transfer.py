@@ -6,7 +6,6 @@ import pytest
 
 from roamcheck.checker.proofs import arrow_links, witness
 from roamcheck.checker.proofs.unbounded import refinement_check, transfer
-from roamcheck.checker.proofs.unbounded.scenarios import tour
 from roamcheck.checker.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from support.commands import roamcheck
@@ -26,8 +25,9 @@ protocol = variant("mft-pubsub-r", {{alg.on_pub: on_pub}})
 
 @pytest.fixture
 def search_only(monkeypatch):
-    """To save time, compare on one scenario, and seek a violation only in the named ones."""
-    monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: [tour()])
+    """To save time, compare on a few scenarios, and seek a violation only in the named ones."""
+    few = ("client-there-and-back", "link-lost-and-found", "filters-change-twice")
+    monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: map(load_scenario, few))
 
     def limit(*names):
         monkeypatch.setattr(witness, "scenarios_by_size", lambda: [*map(load_scenario, names)])

@@ -22,6 +22,7 @@ QUICK = (
     # Moves of clients
     "client-there-and-back",
     "client-there-and-back-instant",
+    "hunt-there-and-back",
     "two-way-chat",
     # Moves of brokers
     "broker-migration-publish",
@@ -58,7 +59,7 @@ ENUMERATED = space.EnumerationBounds(
 
 def own_scenarios() -> Iterator[Scenario]:
     """Yield the scenarios that lie beside this module."""
-    for name in ("stale-filters.toml", "tour.toml"):
+    for name in ("flapping-link.toml", "stale-filters.toml", "tour.toml"):
         text = (resources.files(__package__) / name).read_text(encoding="utf-8")
         yield parse_scenario(text, where=name)
 

@@ -506,4 +506,5 @@ def iterate_intervals(
     first_scc: int,
     end_scc: int,
     patience: int,
+    is_guess: bool,
 ) -> int: ...

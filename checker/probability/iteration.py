@@ -11,7 +11,7 @@ from math import inf
 import numpy as np
 
 from roamcheck import native
-from roamcheck.checker.engines.compiled.arrays import I64, Mask
+from roamcheck.checker.engines.compiled.arrays import I64, Integers, Mask
 
 from .mdp import Interval, Mdp
 
@@ -43,6 +43,7 @@ class Bounds:
             raise ValueError(f"expected rates strictly between 0 and 1, found {rates}")
         self.lower = np.zeros(mdp.states)
         self.upper = np.ones(mdp.states)
+        self.is_guess = False  # if so, the values need not be bounds, and a sweep may loosen them
         # The relative width that an SCC may add for each of its states. Widths add up along a path.
         self.tolerance = min(1e-13, WIDEST / mdp.states)
 
@@ -72,25 +73,38 @@ class Bounds:
                 first_scc,
                 end_scc,
                 patience,
+                self.is_guess,
             )
         slow = (scc for scc in range(first_scc, end_scc) if not self._converges(scc, patience))
         return next(slow, end_scc)
 
+    def is_precise(self, scc: int, relative_width: float) -> bool:
+        states = self.states(scc)
+        inside = slice(states.start, states.stop)
+        lower, upper = self.lower[inside], self.upper[inside]
+        is_narrow = upper - lower <= relative_width * upper + NEGLIGIBLE
+        return bool(is_narrow[self.is_entry[inside]].all())
+
     def states(self, scc: int) -> range:
         return range(self.first_state[scc], self.first_state[scc + 1])
+
+    def exits(self, scc: int) -> Integers:
+        """Return the states outside an SCC that it leads to, in order."""
+        start, stop = self.first_state[scc : scc + 2]
+        choices = slice(self.mdp.first_choice[start], self.mdp.first_choice[stop])
+        targets = np.concatenate([self.mdp.delivered[choices], self.mdp.lost[choices]])
+        return np.unique(targets[targets < start])
 
     # The rest is the twin of the kernel `iterate_intervals`.
 
     def _converges(self, scc: int, patience: int) -> bool:
         states = self.states(scc)
-        if len(states) == 1:
+        if len(states) == 1 or self.is_guess:
             self._sweep(states)
             return True
         inside = slice(states.start, states.stop)
         lower, upper = self.lower[inside], self.upper[inside]
-        choices = slice(*self.mdp.first_choice[[states.start, states.stop]])
-        exits = np.concatenate([self.mdp.delivered[choices], self.mdp.lost[choices]])
-        exits = exits[exits < states.start]
+        exits = self.exits(scc)
         low, high = self.lower[exits], self.upper[exits]
         # Each value is an average of those of the exits, and no more precise than they are.
         np.maximum(lower, low.min(), out=lower)
@@ -121,7 +135,16 @@ class Bounds:
             lows, highs = [], []
             for choice in range(first[state], first[state + 1]):
                 p, a, b = rate[choice], delivered[choice], lost[choice]
-                lows.append((1 - p) * lower[a] + p * lower[b])
-                highs.append((1 - p) * upper[a] + p * upper[b])
-            lower[state] = max(lower[state], best(lows) * (1 - ROUNDING) - UNDERFLOW)
-            upper[state] = min(upper[state], best(highs) * (1 + ROUNDING) + UNDERFLOW)
+                lows.append(_rounded_sum((1 - p) * lower[a], p * lower[b], -1))
+                highs.append(_rounded_sum((1 - p) * upper[a], p * upper[b], 1))
+            if self.is_guess:
+                lower[state] = best(lows)
+                upper[state] = best(highs)
+            else:
+                lower[state] = max(best(lows), lower[state])
+                upper[state] = min(best(highs), upper[state])
+
+
+def _rounded_sum(x: float, y: float, direction: int) -> float:
+    """Return x + y, moved in `direction` by more than its own rounding error and theirs."""
+    return x + y + direction * (ROUNDING * (abs(x) + abs(y)) + UNDERFLOW)

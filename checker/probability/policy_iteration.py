@@ -24,7 +24,7 @@ import numpy as np
 from roamcheck.checker.engines.collector import gc_disabled
 
 from .elimination import Budget, EliminatedChain, OutOfWork
-from .iteration import NEGLIGIBLE, ROUNDING, UNDERFLOW, Bounds
+from .iteration import ROUNDING, UNDERFLOW, Bounds
 
 FIRST_DIGITS = 57  # three machine words
 MOST_DIGITS = 4000
@@ -43,7 +43,7 @@ def solve_scc(bounds: Bounds, scc: int) -> bool:
     unbounded = Context(prec=FIRST_DIGITS, Emin=MIN_EMIN, Emax=MAX_EMAX)
     with localcontext(unbounded) as context, gc_disabled(may_collect=False):
         try:
-            return _PolicyIteration(bounds, bounds.states(scc), context).run()
+            return _PolicyIteration(bounds, scc, context).run()
         except OutOfWork:
             return False
 
@@ -51,9 +51,10 @@ def solve_scc(bounds: Bounds, scc: int) -> bool:
 class _PolicyIteration:
     """The SCC's states are numbered from 0, followed by its exits: the states it leads to."""
 
-    def __init__(self, bounds: Bounds, states: range, context: Context) -> None:
+    def __init__(self, bounds: Bounds, scc: int, context: Context) -> None:
         self.bounds = bounds
-        self.states = states
+        self.scc = scc
+        self.states = states = bounds.states(scc)
         self.context = context
         self.sign = 1 if bounds.maximize else -1
         self.entries = np.flatnonzero(bounds.is_entry[states.start : states.stop])
@@ -63,9 +64,9 @@ class _PolicyIteration:
         rate = bounds.rate[span]
         targets = np.array([bounds.mdp.delivered[span], bounds.mdp.lost[span]])
         is_exit = targets < states.start
-        exits, exit_numbers = np.unique(targets[is_exit], return_inverse=True)
+        exits = bounds.exits(scc)
         local = targets - states.start
-        local[is_exit] = len(states) + exit_numbers
+        local[is_exit] = len(states) + np.searchsorted(exits, targets[is_exit])
 
         worst, best = (bounds.lower, bounds.upper)[:: self.sign]
         self.worst_exits = list(map(Decimal, (self.sign * worst[exits]).tolist()))
@@ -103,7 +104,7 @@ class _PolicyIteration:
             chain = self.eliminate()
             values = chain.solve(self.rewards(self.worst_exits))
             self.store(values, is_attained=True)
-            if self.is_precise():
+            if self.bounds.is_precise(self.scc, float(tolerance)):
                 return True
             if self.best_exits != self.worst_exits:
                 values = chain.solve(self.rewards(self.best_exits))
@@ -195,9 +196,3 @@ class _PolicyIteration:
             lower[states] = np.maximum(lower[states], found * (1 - ROUNDING) - UNDERFLOW)
         else:
             upper[states] = np.minimum(upper[states], found * (1 + ROUNDING) + UNDERFLOW)
-
-    def is_precise(self) -> bool:
-        states = self.entries + self.states.start
-        lower, upper = self.bounds.lower[states], self.bounds.upper[states]
-        tolerance = self.bounds.tolerance * len(self.states)
-        return bool((upper - lower <= tolerance * upper + NEGLIGIBLE).all())

@@ -5,9 +5,9 @@ component into one state. No scheduler can then stay among the other states fore
 equations have one solution, which can be approached from both sides.
 
 The SCCs are solved successors first, by interval iteration (`iteration.py`). That takes about 1/p
-sweeps if a cycle is left with probability p, so a slow SCC goes to `policy_iteration.py`. If that
-gives up too, the interval stays wider. A small probability is never computed as 1 minus a large
-one: missing the goal is solved as a problem of its own.
+sweeps if a cycle is left with probability p, so a slow SCC goes on to `bisection.py` and
+`policy_iteration.py`. If these give up too, the interval stays wider. A small probability is never
+computed as 1 minus a large one: missing the goal is solved as a problem of its own.
 """
 
 from __future__ import annotations
@@ -18,17 +18,20 @@ import numpy as np
 
 from roamcheck.checker.engines.compiled.arrays import Mask
 
-from .iteration import Bounds
+from .bisection import bisect_scc
+from .iteration import WIDEST, Bounds
 from .mdp import Interval, Mdp, attractor, end_components, sccs
 from .policy_iteration import solve_scc
 
 # The first states of a reduced MDP. The first two have no choices.
 MISS, HIT, START = range(3)
 
-# How many sweeps may pass without halving an SCC's intervals: before policy iteration is tried,
-# which costs hundreds of sweeps, and after it has failed.
+# How many sweeps may pass without halving an SCC's intervals. Policy iteration costs hundreds.
 PATIENCE = 24
-LAST_PATIENCE = 4096
+GUESS_PATIENCE = 128
+LAST_PATIENCE = 4096  # when policy iteration has given up
+
+SMALL_SCC = 500  # states; up to here, elimination is cheap whatever the SCC's shape
 
 
 class SolveInterrupted(KeyboardInterrupt):
@@ -104,13 +107,24 @@ class Reachability:
         end = len(self._first_state) - 1
         try:
             while (scc := bounds.iterate(scc, end, PATIENCE)) < end:
-                if not solve_scc(bounds, scc):
-                    bounds.iterate(scc, scc + 1, LAST_PATIENCE)
+                _solve_slow_scc(bounds, scc)
                 scc += 1
         except KeyboardInterrupt:
             bounds.iterate(scc, end, 0)  # carries what is known to the initial state
             raise SolveInterrupted(bounds.interval(self._initial)) from None
         return bounds.interval(self._initial)
+
+
+def _solve_slow_scc(bounds: Bounds, scc: int) -> None:
+    """Bisection suits an SCC whose states mix quickly, and elimination a narrow or small one."""
+    if len(bounds.states(scc)) > SMALL_SCC:
+        bisect_scc(bounds, scc, GUESS_PATIENCE)
+        bounds.iterate(scc, scc + 1, PATIENCE)
+        if bounds.is_precise(scc, WIDEST):
+            return
+    if not solve_scc(bounds, scc):
+        bisect_scc(bounds, scc, LAST_PATIENCE)
+        bounds.iterate(scc, scc + 1, LAST_PATIENCE)
 
 
 def _without_self_loops(mdp: Mdp) -> Mdp:

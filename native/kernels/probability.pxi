@@ -1,7 +1,7 @@
 # Kernels for Markov decision processes. Their twins in checker/probability/ explain them.
 
 from cpython.exc cimport PyErr_CheckSignals
-from libc.math cimport INFINITY
+from libc.math cimport INFINITY, fabs
 
 cdef double ROUNDING = 2.0 ** -50
 cdef double UNDERFLOW_ERROR = 1e-300  # some C libraries define UNDERFLOW
@@ -18,7 +18,7 @@ def attract(
     i64[::1] stack,
     i64 size,
 ):
-    """Search backwards from the `size` states on `stack`, through those whose `needed` reaches 0."""
+    """Search backwards from the `size` states on `stack`, through those whose `needed` ends."""
     cdef i64 state, choice, e
     with nogil:
         while size > 0:
@@ -32,6 +32,10 @@ def attract(
                     if needed[source[choice]] == 0:
                         stack[size] = source[choice]
                         size += 1
+
+
+cdef inline double rounded_sum(double x, double y, double direction) noexcept nogil:
+    return x + y + direction * (ROUNDING * (fabs(x) + fabs(y)) + UNDERFLOW_ERROR)
 
 
 def iterate_intervals(
@@ -48,6 +52,7 @@ def iterate_intervals(
     i64 first_scc,
     i64 end_scc,
     i64 patience,
+    bint is_guess,
 ):
     """Tighten the bounds of a range of SCCs; return the first that is too slow, or `end_scc`."""
     cdef i64 work = 0  # since Ctrl-C was last looked for
@@ -56,35 +61,38 @@ def iterate_intervals(
     with nogil:
         for scc in range(first_scc, end_scc):
             start, stop = first_state[scc], first_state[scc + 1]
-            low = 1
-            high = inherited = 0
-            for choice in range(first[start], first[stop]):
-                for side in range(2):
-                    a = lost[choice] if side else delivered[choice]
-                    if a < start:
-                        low = min(low, lower[a])
-                        high = max(high, upper[a])
-                        if upper[a] > NEGLIGIBLE:
-                            x = (upper[a] - lower[a] - NEGLIGIBLE) / upper[a]
-                            inherited = max(inherited, x)
-            for state in range(start, stop):
-                lower[state] = max(lower[state], low)
-                upper[state] = min(upper[state], high)
+            inherited = 0
+            if not is_guess:
+                low = 1
+                high = 0
+                for choice in range(first[start], first[stop]):
+                    for side in range(2):
+                        a = lost[choice] if side else delivered[choice]
+                        if a < start:
+                            low = min(low, lower[a])
+                            high = max(high, upper[a])
+                            if upper[a] > NEGLIGIBLE:
+                                x = (upper[a] - lower[a] - NEGLIGIBLE) / upper[a]
+                                inherited = max(inherited, x)
+                for state in range(start, stop):
+                    lower[state] = max(lower[state], low)
+                    upper[state] = min(upper[state], high)
             wanted = min(inherited, WIDEST) + tolerance * (stop - start)
             before = INFINITY
             sweeps = 0
             while True:
                 excess = 0
                 for state in range(start, stop):
-                    low = high = 0 if maximize else 1
+                    low = high = -INFINITY if maximize else INFINITY
                     for choice in range(first[state], first[state + 1]):
                         p, a, b = rate[choice], delivered[choice], lost[choice]
-                        x = (1 - p) * lower[a] + p * lower[b]
-                        y = (1 - p) * upper[a] + p * upper[b]
+                        x = rounded_sum((1 - p) * lower[a], p * lower[b], -1)
+                        y = rounded_sum((1 - p) * upper[a], p * upper[b], 1)
                         low = max(low, x) if maximize else min(low, x)
                         high = max(high, y) if maximize else min(high, y)
-                    low = max(lower[state], low * (1 - ROUNDING) - UNDERFLOW_ERROR)
-                    high = min(upper[state], high * (1 + ROUNDING) + UNDERFLOW_ERROR)
+                    if not is_guess:
+                        low = max(low, lower[state])
+                        high = min(high, upper[state])
                     lower[state] = low
                     upper[state] = high
                     if is_entry[state]:

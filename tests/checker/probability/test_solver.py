@@ -9,8 +9,10 @@ import numpy as np
 import pytest
 
 from roamcheck import native
+from roamcheck.checker.probability import mdp as graphs
+from roamcheck.checker.probability import reachability as solver
 from roamcheck.checker.probability.mdp import Mdp, end_components
-from roamcheck.checker.probability.reachability import Reachability
+from roamcheck.checker.probability.reachability import Reachability, SolveInterrupted
 
 GOAL, TRAP, START = range(3)
 
@@ -107,3 +109,124 @@ def test_end_components_are_the_maximal_sets_that_can_be_toured(either_twin):
         found = [np.flatnonzero(label == i).tolist() for i in range(label.max() + 1)]
         assert sorted(found) == sorted(components)
         assert stays.tolist() == expected.tolist()
+
+
+@pytest.mark.parametrize("rates", [(1e-3, 0.5), (1e-9, 3e-9), (0.999999, 1e-30)])
+def test_bisection_alone_is_sound(rates, either_twin, monkeypatch):
+    monkeypatch.setattr(solver, "solve_scc", lambda *_: False)
+    monkeypatch.setattr(solver, "PATIENCE", 1)
+    monkeypatch.setattr(solver, "LAST_PATIENCE", 10)
+    rng = random.Random(2)
+    for _ in range(30):
+        rows = random_rows(rng, rng.randint(4, 7))
+        assert_solves(reachability(rows), rates, exact_hit(rows, rates), width=1)
+
+
+def walk(positions, phases=1, coins=(0,)):
+    """A delivery leads up, a loss down. Waiting changes the phase; position 0 is the start."""
+
+    def state(position, phase):
+        if 0 <= position < positions:
+            return START + position * phases + phase % phases
+        return TRAP if position < 0 else GOAL
+
+    rows = [[], []]
+    for i, phase in product(range(positions), range(phases)):
+        wait = state(i, phase + 1)
+        rows.append(
+            [(wait, wait, 0), *((state(i + 1, phase), state(i - 1, phase), c) for c in coins)]
+        )
+    return rows
+
+
+@pytest.mark.parametrize("rates", [(0.5, 0.5), (0.501, 0.5), (0.6, 0.55), (0.3, 0.7)])
+def test_a_random_walk_has_the_odds_of_the_gamblers_ruin(rates):
+    ratio = Fraction(min(rates)) / (1 - Fraction(min(rates)))
+    hit = Fraction(1, 601) if ratio == 1 else (1 - ratio) / (1 - ratio**601)
+    assert_solves(reachability(walk(600, coins=(0, 1))), rates, hit, width=1e-7)
+
+
+@pytest.mark.parametrize("phases", [1, 3, 20])
+def test_end_components_of_a_walk_take_few_searches_for_sccs(phases, monkeypatch):
+    searches = []
+    sccs = graphs.sccs
+    monkeypatch.setattr(graphs, "sccs", lambda mdp: searches.append(mdp) or sccs(mdp))
+    mdp = build(walk(100, phases))
+    label, stays = end_components(mdp, np.ones(len(mdp.coin), bool))
+    by_position = label[START:].reshape(100, phases)
+    assert sorted(by_position[:, 0]) == list(range(100))
+    assert (by_position == by_position[:, :1]).all()
+    assert (stays == (mdp.delivered == mdp.lost)).all()
+    assert len(searches) <= 6
+
+
+def racing_loop(length):
+    """Two losses in a row leave a loop: for the goal at even positions, else for the trap."""
+    rows = [[], []]
+    for i in range(length):
+        following = START + 2 * ((i + 1) % length)
+        rows += [[(following, len(rows) + 1, 0)], [(following, TRAP if i % 2 else GOAL, 0)]]
+    return rows
+
+
+@pytest.mark.parametrize("length", [2, 1000])
+@pytest.mark.parametrize("rate", [0.01, 1e-9, 1e-200])
+def test_rare_exits_race_in_a_loop(length, rate):
+    hit = 1 / (2 - Fraction(rate) ** 2)
+    assert_solves(reachability(racing_loop(length)), [rate], hit, width=1e-7)
+
+
+def test_a_gain_below_the_rounding_error_of_one_step_is_found():
+    # A retry leads to the goal with the first coin, or with the second, which is twice as likely.
+    rows = [[], [], [(3, 4, 0), (3, 4, 1)], [(2, 5, 0)], [(3, GOAL, 0)], [(2, TRAP, 0)]]
+    for rates in [(1e-40, 2e-40), (2e-40, 1e-40)]:
+        assert_solves(reachability(rows), rates, exact_hit(rows, rates))
+
+
+def test_a_stiff_scc_that_is_too_dense_to_eliminate_is_bisected(monkeypatch):
+    monkeypatch.setattr(solver, "solve_scc", lambda *_: pytest.fail("bisection gave up"))
+    rng = random.Random(3)
+    layers = [range(START + 400 * i, START + 400 * (i + 1)) for i in range(3)]
+    rows = [[], []]
+    rows += [[(rng.choice(layers[1]), GOAL, 0) for _ in range(3)] for _ in layers[0]]
+    rows += [[(rng.choice(layers[2]), TRAP, 0) for _ in range(3)] for _ in layers[1]]
+    rows += [[(*rng.sample(layers[0], 2), 1) for _ in range(3)] for _ in layers[2]]
+    assert_solves(reachability(rows), [1e-15, 0.5], 1 / (2 - Fraction(1e-15)), width=1e-7)
+
+
+@pytest.mark.parametrize("losses", [3, 40])
+def test_a_tiny_probability_is_precise_or_at_least_not_zero(losses, either_twin):
+    rows = [[], [], *([(TRAP, START + i + 1, 0)] for i in range(losses - 1)), [(TRAP, GOAL, 0)]]
+    assert_solves(reachability(rows), [1e-10], Fraction(1e-10) ** losses)
+
+
+def test_only_allowed_choices_count_and_the_goal_is_final():
+    mdp = build([[(TRAP, TRAP, 0)], [], [(GOAL, GOAL, 0), (TRAP, GOAL, 0)]])
+    goal = np.arange(3) == GOAL
+    assert_solves(Reachability(mdp, START, goal, np.array([True, False, True])), [0.25], 0.25)
+    assert_solves(Reachability(mdp, START, goal, np.zeros(3, bool)), [0.25], 0)
+    assert_solves(Reachability(mdp, GOAL, goal, np.ones(3, bool)), [0.25], 1)
+
+
+@pytest.mark.parametrize("rate", [0, 1, float("nan")])
+def test_a_rate_that_would_change_the_graph_is_refused(rate):
+    with pytest.raises(ValueError, match="strictly between 0 and 1"):
+        reachability(racing_loop(2)).greatest_hit([rate])
+
+
+def test_running_out_of_work_leaves_a_wide_but_sound_interval(monkeypatch):
+    monkeypatch.setattr("roamcheck.checker.probability.policy_iteration.WORK", -(10**9))
+    monkeypatch.setattr(solver, "LAST_PATIENCE", 2)
+    lower, upper = reachability(walk(100)).greatest_hit([0.5])
+    assert 0 < lower < 1 / 101 < 2 / 101 < upper < 1
+
+
+def test_ctrl_c_leaves_what_is_known_so_far(monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(solver, "solve_scc", interrupt)
+    rows = [[], [], [(GOAL, 3, 1)], [(4, GOAL, 0)], [(3, TRAP, 0)]]
+    with pytest.raises(SolveInterrupted) as caught:
+        reachability(rows).greatest_hit([1e-9, 0.1])
+    assert caught.value.interval == pytest.approx((0.9, 1))

@@ -100,6 +100,7 @@ class _PolicyIteration:
         # or the policies could go round in a circle.
         fraction = tolerance
         records: list[Decimal] = []
+        has_paid = False
         while True:
             chain = self.eliminate()
             values = chain.solve(self.rewards(self.worst_exits))
@@ -116,21 +117,22 @@ class _PolicyIteration:
             totals = chain.solve(sizes)
             scales = map(abs, records if self.bounds.maximize else values)  # the larger ones
             visits = max((t / s for t, s in zip(totals, scales, strict=True) if s), default=ZERO)
-            if fraction * visits > tolerance:
-                fraction = tolerance / visits / 100
-            if fraction < 100 * self.error:
-                digits = max(2 * self.context.prec, 2 * LOST_DIGITS - fraction.adjusted())
+            needed = tolerance / visits / 100 if fraction * visits > tolerance else fraction
+            if needed < 100 * self.error:
+                # A poor first policy may linger far longer than a good one.
+                if not has_paid and self.improve(values, [ZERO] * len(values), doubt=-1):
+                    continue
+                digits = max(2 * self.context.prec, 2 * LOST_DIGITS - needed.adjusted())
                 if digits > MOST_DIGITS:
                     return False
                 self.set_digits(digits)
                 continue
 
+            fraction = needed
+            has_paid = True
             values = [v + fraction * t for v, t in zip(values, totals, strict=True)]
-            values += self.best_exits
-            bonuses = [fraction * size for size in sizes]
-            if not self.improve(values, bonuses, range(len(self.states))):
+            if not self.improve(values, [fraction * size for size in sizes], doubt=1):
                 break
-            self.improve(values, bonuses, reversed(range(len(self.states))))
         self.store(values, is_attained=False)
         return True
 
@@ -159,21 +161,36 @@ class _PolicyIteration:
                 rewards[state] += self.weights[rate][1] * exits[lost - count]
         return rewards
 
-    def improve(self, values: list[Decimal], bonuses: list[Decimal], states: Iterable[int]) -> bool:
-        """Switch to each choice that is not certainly worse, and return whether there was one.
+    def improve(self, values: list[Decimal], bonuses: list[Decimal], doubt: int) -> bool:
+        """Switch to better choices, and return whether there was one.
 
-        After the first switch, `values` are raised as well. That lets one pass carry an improvement
-        along a whole path.
+        A choice within the rounding error counts as better if `doubt` is 1, and not if it is -1.
         """
+        values = values + self.best_exits
+        margin = 1 - doubt * self.sign * 10 * self.error
+        states = range(len(self.states))
+        if not self.switch(states, values, bonuses, margin):
+            return False
+        self.switch(reversed(states), values, bonuses, margin)
+        return True
+
+    def switch(
+        self, states: Iterable[int], values: list[Decimal], bonuses: list[Decimal], margin: Decimal
+    ) -> bool:
+        """Make one pass. After its first switch it raises `values`, to improve a whole path."""
         self.budget.spend(self.choice_count)
         weights = self.weights
-        margin = 1 - self.sign * 10 * self.error
+        # Nothing beats the best exit. States that reach it are left alone, or the policy would
+        # linger among them for the bonuses.
+        ceiling = max(self.best_exits)
         has_switched = False
         for state in states:
             choices = self.choices[state]
             if len(choices) == 1 and not has_switched:
                 continue
             best = values[state] * margin
+            if best >= ceiling:
+                continue
             for choice in choices:
                 delivered, lost, rate = choice
                 value = values[delivered]

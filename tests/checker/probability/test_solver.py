@@ -230,3 +230,12 @@ def test_ctrl_c_leaves_what_is_known_so_far(monkeypatch):
     with pytest.raises(SolveInterrupted) as caught:
         reachability(rows).greatest_hit([1e-9, 0.1])
     assert caught.value.interval == pytest.approx((0.9, 1))
+
+
+@pytest.mark.parametrize("rates", [(0.3, 0.7), (0.7, 0.3)])
+def test_choices_that_no_longer_matter_need_no_more_digits(rates, monkeypatch):
+    # High up in this walk, a policy could linger for 1e300 steps at no visible cost.
+    monkeypatch.setattr("roamcheck.checker.probability.policy_iteration.MOST_DIGITS", 250)
+    monkeypatch.setattr(solver, "LAST_PATIENCE", 1)
+    lower, upper = reachability(walk(2000, coins=(0, 1))).greatest_hit(rates)
+    assert (lower, upper) == pytest.approx((4 / 7, 4 / 7), rel=1e-9)

@@ -65,7 +65,8 @@ def format_unbounded(proofs: Sequence[Proof]) -> Iterator[str]:
         yield ""
         yield (
             "CHECKED on small sizes, not proved: that the handlers follow the abstract protocol for"
-            " each subscriber and event. A fault that shows only in other scenarios is not caught."
+            " each subscriber and event, in the ideal and the real world. A fault that shows only"
+            " in other scenarios is not caught."
         )
         for protocol, refinement in {p.protocol: a.refinement for p, a in proved}.items():
             yield f"  {protocol}: {refinement.summary()}"

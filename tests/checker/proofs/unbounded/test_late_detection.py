@@ -1,4 +1,4 @@
-"""The proof covers link ends that detect a failure separately, and depends on the rules for that."""
+"""The proof covers link ends that detect a failure separately, and needs the rules for that."""
 
 from dataclasses import replace
 

@@ -101,8 +101,8 @@ def prove(
     If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.
 
-    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, unlike the
-    abstract protocol, or out of time), 130 interrupted.
+    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, a step that the
+    abstract protocol lacks, or out of time), 130 interrupted.
     """
     lines = report.JsonLines(json_to)
     try:

@@ -11,9 +11,14 @@ from __future__ import annotations
 
 from decimal import Decimal
 
+# The transitions that an elimination may add, at about 250 bytes each: a fixed number, and a number
+# for each state.
+FILL = 1_000_000
+FILL_PER_STATE = 10
+
 
 class OutOfWork(Exception):
-    """A `Budget` is used up."""
+    """A `Budget` is used up, or an elimination needs too much memory."""
 
 
 class Budget:
@@ -42,6 +47,7 @@ class EliminatedChain:
         self._rows = rows
         self._pivots: list[tuple[int, Decimal]] = []  # a state, and the chance that it is left
         self._shares: list[tuple[int, int, Decimal]] = []  # who takes how much of whose reward
+        self._room = FILL + FILL_PER_STATE * len(rows)
         sources: list[set[int]] = [set() for _ in rows]
         for state, row in enumerate(rows):
             for target in row:
@@ -87,6 +93,9 @@ class EliminatedChain:
                 elif target != source:
                     joined[target] = share * weight
                     sources[target].add(source)
+                    self._room -= 1
+        if self._room < 0:
+            raise OutOfWork
 
     def solve(self, rewards: list[Decimal]) -> list[Decimal]:
         """Return each state's expected total of `rewards`, which must not differ in sign."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from math import inf
+from typing import cast
 
 import numpy as np
 
@@ -129,7 +130,8 @@ class Bounds:
     def _sweep(self, states: range) -> None:
         first, rate = self.mdp.first_choice.data, self.rate.data
         delivered, lost = self.mdp.delivered.data, self.mdp.lost.data
-        lower, upper = self.lower.data, self.upper.data
+        lower = cast("memoryview[float]", self.lower.data)
+        upper = cast("memoryview[float]", self.upper.data)
         best = max if self.maximize else min
         for state in states:
             lows, highs = [], []

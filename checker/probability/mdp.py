@@ -48,8 +48,12 @@ class Mdp:
     @cached_property
     def source(self) -> Integers:
         """By choice: the state that it belongs to."""
-        degree = np.diff(self.first_choice.astype(np.int64))
-        return np.repeat(np.arange(self.states, dtype=np.int32), degree)
+        return np.repeat(np.arange(self.states, dtype=np.int32), self.degree)
+
+    @property
+    def degree(self) -> I64:
+        """By state: the number of its choices."""
+        return np.diff(self.first_choice).astype(np.int64)
 
     def quotient(self, block: Integers, kept: Mask | Integers) -> Mdp:
         """Return the MDP of the `kept` choices, with each state replaced by its `block`."""
@@ -83,41 +87,30 @@ def sccs(mdp: Mdp) -> tuple[I64, I64]:
 
 def attractor(mdp: Mdp, goal: Mask, *, by_every_choice: bool) -> Mask:
     """Return the states from which some scheduler, or every one, has a chance to reach `goal`."""
-    degree = np.diff(mdp.first_choice.astype(np.int64))
     # By state: how many more of its choices must be seen to lead into the attractor.
-    needed = np.maximum(degree, 1) if by_every_choice else np.ones_like(degree)
+    needed = mdp.degree.clip(1) if by_every_choice else np.ones(mdp.states, np.int64)
     needed[goal] = 0
     first, entering = _entering(mdp)
-    arrays = (first, entering, mdp.source, needed, np.zeros(len(mdp.source), bool))
-    stack = np.zeros(mdp.states, np.int64)
-    size = int(goal.sum())
-    stack[:size] = np.flatnonzero(goal)
+    is_counted = np.zeros(len(mdp.source), bool)
+    found = np.flatnonzero(goal)
     if native.is_built():
         from roamcheck.native.extension import attract
 
-        attract(*arrays, stack, size)
-    else:
-        _attract(*(array.data for array in arrays), stack[:size].tolist())
+        stack = np.resize(found, mdp.states)  # with room for every state
+        attract(first, entering, mdp.source, needed, is_counted, stack, len(found))
+        return needed <= 0
+
+    # Memory views give faster access to single items than arrays do.
+    source, missing, counted = mdp.source.data, needed.data, is_counted.data
+    queue = found.tolist()
+    for state in queue:
+        for choice in entering.data[first[state] : first[state + 1]]:
+            if not counted[choice]:
+                counted[choice] = True
+                missing[source[choice]] -= 1
+                if missing[source[choice]] == 0:
+                    queue.append(source[choice])
     return needed <= 0
-
-
-def _attract(
-    first: memoryview,
-    entering: memoryview,
-    source: memoryview,
-    needed: memoryview,
-    is_counted: memoryview,
-    stack: list[int],
-) -> None:
-    """The twin of the kernel `attract`."""
-    while stack:
-        state = stack.pop()
-        for choice in entering[first[state] : first[state + 1]]:
-            if not is_counted[choice]:
-                is_counted[choice] = True
-                needed[source[choice]] -= 1
-                if needed[source[choice]] == 0:
-                    stack.append(source[choice])
 
 
 def end_components(mdp: Mdp, allowed: Mask) -> tuple[I64, Mask]:

@@ -112,6 +112,7 @@ def test_end_components_are_the_maximal_sets_that_can_be_toured(either_twin):
 
 
 @pytest.mark.parametrize("rates", [(1e-3, 0.5), (1e-9, 3e-9), (0.999999, 1e-30)])
+@pytest.mark.integration
 def test_bisection_alone_is_sound(rates, either_twin, monkeypatch):
     monkeypatch.setattr(solver, "solve_scc", lambda *_: False)
     monkeypatch.setattr(solver, "PATIENCE", 1)

@@ -217,8 +217,8 @@ class Run:
     def solve(self) -> None:
         estimates = self.new_estimates()
         for row, rates in zip(self.table, self.search.coins.rates, strict=True):
-            for name, prop in self.properties.items():
-                row[name] = estimates.probability(prop, rates)
+            for prop in self.properties.values():
+                estimates.store(row, prop, rates)
 
     def is_settled(self) -> bool:
         """Solve what has been explored, as long as its results look final."""
@@ -228,13 +228,13 @@ class Run:
         for row, rates in zip(self.table, self.search.coins.rates, strict=True):
             unexplored = estimates.unexplored(rates)
             for prop in self.listed():
-                found = row[prop.name] = estimates.probability(prop, rates)
+                found = estimates.store(row, prop, rates)
                 for lower, upper in (found.min_bounds, found.max_bounds):
                     # The gap that a constraint leaves is not closed by searching on.
                     change = min(upper - lower, unexplored)
                     if change > max(negligible, PRECISION / 10 * (lower or upper)):
                         return False
-            row[NO_EXCEPTION] = estimates.probability(self.properties[NO_EXCEPTION], rates)
+            estimates.store(row, self.properties[NO_EXCEPTION], rates)
         return True
 
     def listed(self) -> list[Property]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 
 import numpy as np
 
@@ -12,7 +12,7 @@ from roamcheck.model.interface import Property
 from .graph import UNEXPLORED, LossGraph, Process
 from .mdp import Interval
 from .objectives import Objective, Objectives
-from .reachability import Reachability
+from .reachability import Reachability, SolveInterrupted
 from .result import PropertyProbability
 
 ZERO = Interval(0.0, 0.0)
@@ -28,6 +28,7 @@ class Estimates:
         self.objectives: dict[tuple[Hashable, str], Objective] = {}
         # By the process and the sets of states. Many properties differ only in name.
         self.problems: dict[Hashable, Reachability] = {}
+        self.interrupted = False
 
     def shape(self, rates: Sequence[float]) -> Hashable:
         """Return the key of the process for these rates in `shapes`."""
@@ -52,8 +53,20 @@ class Estimates:
             self.problems[key] = Reachability(process.mdp, process.initial, goal, allowed)
         return self.problems[key]
 
+    def bound(
+        self, solve: Callable[[Sequence[float]], Interval], rates: Sequence[float]
+    ) -> Interval:
+        """Call the solver. After Ctrl-C, keep what it knew, and solve nothing more."""
+        if self.interrupted:
+            return Interval(0.0, 1.0)
+        try:
+            return solve(rates)
+        except SolveInterrupted as interrupt:
+            self.interrupted = True
+            return interrupt.interval
+
     def greatest(self, process: Process, goal: Mask, rates: Sequence[float]) -> Interval:
-        return self.reach(process, goal).greatest_hit(rates) if goal.any() else ZERO
+        return self.bound(self.reach(process, goal).greatest_hit, rates) if goal.any() else ZERO
 
     def unexplored(self, rates: Sequence[float]) -> float:
         """Return a bound on how much any probability can change if the search goes on."""
@@ -64,6 +77,15 @@ class Estimates:
         """Return whether a scenario's protocol can keep its remaining moves waiting forever."""
         shapes = self.shapes.values() if self.graph.model.is_scenario else ()
         return any(each.components_avoiding(each.spent).states.any() for each in shapes)
+
+    def store(
+        self, row: dict[str, PropertyProbability], prop: Property, rates: Sequence[float]
+    ) -> PropertyProbability:
+        """Enter a property's probability in `row`, and only then pass on a Ctrl-C."""
+        row[prop.name] = self.probability(prop, rates)
+        if self.interrupted:
+            raise KeyboardInterrupt
+        return row[prop.name]
 
     def probability(self, prop: Property, rates: Sequence[float]) -> PropertyProbability:
         objective = self.objective(prop, rates)
@@ -76,11 +98,12 @@ class Estimates:
             greatest = Interval(greatest.lower, upper)
         if not greatest.upper:
             return PropertyProbability(ZERO, ZERO)
-        least = self.reach(process, objective.good, objective.broken).least_miss(rates)
+        problem = self.reach(process, objective.good, objective.broken)
+        least = self.bound(problem.least_miss, rates)
         lower = least.lower if greatest.lower else 0.0
         if is_bounded and lower:
             problem = self.reach(process, objective.good | unknown, objective.broken)
-            lower = problem.least_miss(rates).lower
+            lower = self.bound(problem.least_miss, rates).lower
         # An execution that can only go on by stopping time is neither good nor a violation.
         least = Interval(min(lower, greatest.lower), min(least.upper, greatest.upper))
         return PropertyProbability(least, greatest)

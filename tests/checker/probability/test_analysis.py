@@ -27,6 +27,7 @@ from roamcheck.checker.audit.report import Disagreement
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.probability import search
 from roamcheck.checker.probability.analysis import probability_of
+from roamcheck.checker.probability.iteration import Bounds
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "retransmission.py"
 P = 0.1
@@ -443,6 +444,20 @@ def test_an_interrupt_leaves_bounds(monkeypatch):
     result = solve(transfer(TimerSender()), RATES, interrupt)
     assert result.stats.interrupted
     assert result[never_gives_up].min <= FAILURE <= result[never_gives_up].max < 0.1
+
+
+def test_an_interrupt_of_the_solver_keeps_its_bounds(monkeypatch):
+    iterate = Bounds.iterate
+
+    def interrupt(bounds, first, end, patience):
+        if patience:
+            raise KeyboardInterrupt
+        return iterate(bounds, first, end, patience)
+
+    monkeypatch.setattr(Bounds, "iterate", interrupt)
+    result = solve(transfer(TimerSender()), RATES)
+    assert result.stats.interrupted
+    assert FAILURE <= result[never_gives_up].max < 0.1
 
 
 def test_nothing_is_known_if_the_audit_disagrees(monkeypatch):

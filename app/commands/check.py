@@ -345,7 +345,7 @@ def check_target(
             print_cost(costs["cost"])
         reporter.print_traces(result)
         # Advice is for a person; in a log it is noise.
-        if sys.stdout.isatty() and is_violated_by_loss(result):
+        if report.is_terminal() and is_violated_by_loss(result):
             report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
 

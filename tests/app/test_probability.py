@@ -3,7 +3,6 @@
 import json
 import sys
 from pathlib import Path
-from unittest.mock import Mock
 from xml.etree import ElementTree
 
 import pytest
@@ -155,7 +154,6 @@ def test_plot_is_logarithmic_has_room_for_zero_and_needs_no_matplotlib(monkeypat
 
 @pytest.mark.parametrize("losses", ["0", "1"])
 def test_check_points_to_probability_if_a_counterexample_loses_a_message(losses, monkeypatch):
-    terminal = Mock(exit=sys.exit, stdout=Mock(isatty=lambda: True))
-    monkeypatch.setattr("roamcheck.app.commands.check.sys", terminal)
+    monkeypatch.setattr("roamcheck.app.report.is_terminal", lambda: True)
     done = roamcheck("check", MODEL, "--losses", losses)
     assert ("`roamcheck probability`" in done.stderr) == (losses == "1")

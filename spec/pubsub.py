@@ -331,7 +331,7 @@ class BrokerNode(Party[Broker]):
         in_flight: Iterable[Message] = ()
         if self.family.in_custody:
             in_flight = self.family.acts.custody.pending_messages(self.own, other)
-        elif self.family.framed:
+        elif self.family.framed and self.framed(other):
             in_flight = self.line(other).unacknowledged
         elif self.family.returns:
             in_flight = self.own.in_flight_to(other)  # type: ignore[arg-type]

@@ -103,6 +103,17 @@ def test_only_acknowledged_links_tolerate_silent_loss(scenario: str) -> None:
     assert not violated(check_layer(scenario, "acknowledged-links"))
 
 
+@pytest.mark.integration
+def test_acknowledged_links_return_events_from_an_instant_link_that_is_down() -> None:
+    system = load(
+        "client-migration-publish",
+        protocol="mft-pubsub-r",
+        reading={"acknowledged-links": "on"},
+        assumptions={"client-links": "instant"},
+    )
+    assert not violated(check(system))
+
+
 @pytest.mark.slow
 def test_acknowledged_links_tolerate_lost_control_messages() -> None:
     assert violated(check_layer("loss-silent-control", None)) == {

@@ -403,7 +403,8 @@ def lossy_network(seed):
     if "may" in options:
         options["at_most"] = random.choice((1, 2, ALL))
     links = list(combinations(names, 2))
-    network = Network(nodes, links, capacity=random.choice((2, 3, 4)), **options, **properties())
+    options |= {kind: p is True or [random.choice(p)] for kind, p in properties().items()}
+    network = Network(nodes, links, capacity=random.choice((2, 3, 4)), **options)
     if random.random() < 0.6:
         return network, random.choice(LOSS_RATES)
     keys = [*names, *links, *(link[::-1] for link in links)]

@@ -49,11 +49,7 @@ class Odds(NamedTuple):
 def rate_of(loss, sender, to):
     if not isinstance(loss, dict):
         return Fraction(loss)
-    arrives = Fraction(1)
-    for key, rate in loss.items():
-        if key in (sender, to, (sender, to)):
-            arrives *= 1 - Fraction(rate)
-    return 1 - arrives
+    return Fraction(loss.get((sender, to), max(loss.get(sender, 0), loss.get(to, 0))))
 
 
 class LossyGraph(Graph):
@@ -63,18 +59,26 @@ class LossyGraph(Graph):
         self.loss = loss
         super().__init__(replace(network, losses=0), tick, max_states)
 
+    def coin(self, call):
+        """Return how likely a step is to lose its message, and the step that then happens."""
+        match call:
+            case steps.deliver, sender, to, index:
+                return rate_of(self.loss, sender, to), (steps.lose, sender, to, index)
+            case steps.charged, "duplicates", channel, *_:
+                return rate_of(self.loss, *channel), (*call[:3], lambda world: None)
+        return 0, None
+
     def expand(self, state):
         world, must_wait = self.world(self.network, self.tick, state), False
         for step in steps.candidates(world):
-            function, *place = step.call
-            rate = rate_of(self.loss, *place[:2]) if function is steps.deliver else 0
+            rate, losing = self.coin(step.call)
             for after in self.outcomes(state, step.call):
                 must_wait |= step.is_due
                 edge = Toss(step.kind, step.fairness or step.call, self.add(after))
                 if not rate:
                     yield edge
                     continue
-                for lost in self.outcomes(state, (steps.lose, *place)):
+                for lost in self.outcomes(state, losing):
                     yield edge._replace(lost=self.add(lost), rate=rate)
         if world.is_timed:
             if must_wait:

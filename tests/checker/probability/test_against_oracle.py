@@ -1,0 +1,116 @@
+"""On random small networks, `probability` agrees with an independent solver in exact fractions."""
+
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from functools import cache
+
+import pytest
+
+from roamcheck import ALL, Network, check, probability
+from support.oracle.explorer import TooLarge
+from support.oracle.generator import lossy_network, with_class_nodes
+from support.oracle.odds import Odds, explore_lossy
+
+SEEDS = (0, 2, 3)
+MAX_STATES = 120
+
+
+@cache
+def solved(seed):
+    network, loss = lossy_network(seed)
+    graph = explore_lossy(network, loss, MAX_STATES)
+    return network, loss, graph, graph.odds()
+
+
+def assert_sound(result, odds):
+    """Assert that the bounds of `result` contain the exact values."""
+    for name, exact in odds.items():
+        found = result[name].min_bounds, result[name].max_bounds
+        for (lower, upper), (least, greatest) in zip(found, exact, strict=True):
+            assert lower <= least <= greatest <= upper, (name, float(least), float(greatest))
+
+
+def assert_tight(result, odds):
+    """Assert that the bounds of `result` have six significant digits of the exact values."""
+    for name, exact in odds.items():
+        found = [*result[name].min_bounds, *result[name].max_bounds]
+        assert found == pytest.approx([*map(float, exact.min + exact.max)], rel=1e-6, abs=0), name
+
+
+def assert_agrees(seed, convert=lambda network: network):
+    network, loss, _, odds = solved(seed)
+    result = probability(convert(network), loss)
+    assert_sound(result, odds)
+    assert_tight(result, odds)
+
+
+def assert_truncation_is_sound(seed):
+    network, loss, graph, odds = solved(seed)
+    for limit in ({"max_states": 1 + len(graph.states) // 2}, {"max_depth": 1 + seed % 5}):
+        assert_sound(probability(network, loss, audit=0, **limit), odds)
+
+
+def assert_holding_means_zero(seed):
+    network, loss, _, odds = solved(seed)
+    # A channel that loses everything is not fair.
+    if isinstance(loss, dict) and 1 in loss.values():
+        return
+    verdicts = check(replace(network, losses=ALL), max_states=3_000, audit=0)
+    for name in odds:
+        if verdicts[name].status == "holds" and not verdicts[name].bounded:
+            assert odds[name].max == (0, 0), name  # `assert_agrees` ties this to the product
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("seed", SEEDS)
+def test_random_networks_have_the_oracles_odds(seed):
+    assert_agrees(seed)
+    assert_truncation_is_sound(seed)
+    assert_holding_means_zero(seed)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("seed", SEEDS[:3])
+def test_class_nodes_have_the_oracles_odds(seed):
+    assert_agrees(seed, with_class_nodes)
+
+
+@pytest.mark.slow
+def test_many_random_networks_have_the_oracles_odds():
+    for seed in range(100):
+        try:
+            assert_agrees(seed)
+        except TooLarge:
+            continue
+
+
+@dataclass(frozen=True)
+class Player:
+    """Serves until a message comes back. The other end returns only the first."""
+
+    serves: bool
+    has_ball: bool = False
+
+    def timers(self):
+        return {"b": 1} if self.serves and not self.has_ball else {}
+
+    def timeout(self, name):
+        return self, [("b", "ball")]
+
+    def receive(self, sender, message):
+        is_first = not self.serves and not self.has_ball
+        return replace(self, has_ball=True), [("a", "ball")] * is_first
+
+
+def test_the_oracle_solves_a_cycle_as_by_hand():
+    def served(b):
+        return b.has_ball
+
+    def returned(a):
+        return a.has_ball
+
+    nodes = {"a": Player(serves=True), "b": Player(serves=False)}
+    network = Network(nodes, [("a", "b")], at_last=[served, returned], rests=True)
+    odds = explore_lossy(network, {("a", "b"): 0.5, ("b", "a"): 0.25}).odds()
+    never, quarter = (Odds((p, p), (p, p)) for p in (0, Fraction(1, 4)))
+    assert odds == {"served": never, "returned": quarter, "rests": quarter}

@@ -70,6 +70,7 @@ nav:
       - Phoenix: docs/findings/phoenix.md
       - Repaired protocol: docs/findings/repair.md
       - Checks of the repair: docs/findings/repair-checks.md
+      - Odds under radio loss: docs/findings/odds.md
       - Simulation and TCP runs: docs/findings/evaluation.md
       - Failures in h2: docs/findings/h2.md
       - Failures in asyncio libraries: docs/findings/asyncio.md

@@ -20,7 +20,16 @@ sys.path.insert(0, str(Path(__file__).parent.parent / "tests"))
 
 import libraries
 import roaming
-from doc_parts import accuracy, evaluation, performance, repaired, speed, transcripts, verdicts
+from doc_parts import (
+    accuracy,
+    evaluation,
+    odds,
+    performance,
+    repaired,
+    speed,
+    transcripts,
+    verdicts,
+)
 from doc_parts.tables import ROOT
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -57,6 +66,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "large": repaired.large_network_table,
     "costs": repaired.cost_table,
     "ablations": repaired.ablation_table,
+    "odds": odds.odds_table,
     "roaming": roaming.differences,
     "handoffs": roaming.handoffs,
     "libraries": libraries.release_table,

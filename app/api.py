@@ -193,6 +193,7 @@ def sweep(
     *,
     params: Mapping[str, object] | None = None,
     world: str | Sequence[str] | None = None,
+    loss: Loss | Iterable[Loss] | None = None,
     properties: PropertyName | Sequence[PropertyName] = (),
     max_states: int = 100_000,
     seeds: int | Iterable[int] = 3,
@@ -210,7 +211,8 @@ def sweep(
     `params` maps names to lists of values. A combination with more than `max_states` states also
     gets one random search for each of `seeds`, a number or a list. `spark` (default: the active
     session) is neither stopped nor reconfigured. The rows are stored in `out`, a path or URI, or
-    else cached on the executors.
+    else cached on the executors. With `loss`, each job instead computes what `probability` does,
+    for one combination and one of the rates.
     """
     reject_keywords("sweep", [*unknown])
     for package in ("pyspark", "pyarrow"):
@@ -233,6 +235,7 @@ def sweep(
         world=world,
         properties=property_names(properties),
         limits=limits,
+        loss=loss,
     )
     return sweep_to_frame(
         plan, spark=spark, out=out, resume=resume, on_progress=progress or (lambda _: None)

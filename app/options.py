@@ -102,6 +102,7 @@ class SweepOptions(EnumerationOptions):
     bounce: tuple[str, ...]
     client_links: tuple[str, ...]
     radios: tuple[str, ...]
+    loss: tuple[str, ...]
     properties: tuple[str, ...]
     max_states: int
     seeds: int

@@ -31,6 +31,7 @@ from roamcheck.spec.readings import NAMED_SETS
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
 
+DEFAULT_SEEDS = range(3)  # of `roamcheck.sweep`
 # By parameter of a scenario: its field of Axes, and its values.
 SCENARIO_AXES: dict[str, tuple[str, Iterable[str]]] = {
     "readings": ("readings", NAMED_SETS),
@@ -51,14 +52,22 @@ def as_seeds(seeds: int | Iterable[int]) -> range | tuple[int, ...]:
 
 
 def make_plan(
-    target: Any, params: object, world: object, properties: Sequence[str], limits: JobLimits
+    target: Any,
+    params: object,
+    world: object,
+    properties: Sequence[str],
+    limits: JobLimits,
+    loss: object = None,
 ) -> Plan:
     """Return the plan for one Python model, or for any number of scenarios.
 
     A plan lists the jobs of a sweep: one for each combination of the values in `params`. `world`
     names one or more sets of network assumptions. `limits` bounds each job. The arguments come from
-    the user, and are validated here.
+    the user, and are validated here. With `loss`, the jobs compute probabilities.
     """
+    losses = [] if loss is None else as_axis("loss", loss)
+    if losses and limits != JobLimits(limits.max_states, seeds=DEFAULT_SEEDS):
+        raise UsageError("seeds, strategy, examples and steps do not apply with loss")
     if not isinstance(params, Mapping):
         raise UsageError(f"params must map names to lists of values, got {params!r}")
     worlds = [] if world is None else as_axis("world", world)
@@ -70,19 +79,21 @@ def make_plan(
     if any(isinstance(item, System) or loader.takes_params(item) for item in targets):
         if len(targets) > 1:
             raise UsageError("a Python or loaded model must be the only target of a sweep")
-        return plan_network(
+        plan = plan_network(
             targets[0], expand_values(params), limits=limits, worlds=worlds, properties=properties
         )
+        return plan.at_losses(losses)
     # A world of None stands for each scenario's own setting.
-    axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **scenario_axes(params))
+    varied = scenario_axes(params, has_rates=bool(losses))
+    axes = Axes(worlds=(*worlds,) or (None,), properties=(*properties,), **varied)
     sources = (source for item in targets for source in scenario_sources(item))
     # Recorded with the results.
     names = tuple(p.name if isinstance(p, Variant) else p for p in axes.protocols)
     asked = {**asdict(replace(axes, protocols=names)), **asdict(limits), "seeds": [*limits.seeds]}
-    return plan_scenarios(sources, axes, limits, asked)
+    return plan_scenarios(sources, axes, limits, asked).at_losses(losses)
 
 
-def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
+def scenario_axes(params: Mapping[str, object], has_rates: bool) -> dict[str, Any]:
     """Return the fields of `Axes` that `params` sets. Raises UsageError for an unknown value."""
     axes: dict[str, Any] = {}
     for name, values in params.items():
@@ -90,7 +101,7 @@ def scenario_axes(params: Mapping[str, object]) -> dict[str, Any]:
         axis = tuple(as_axis(name, values))
         # Its values, such as "silent:2", include a count, so they are parsed and not looked up.
         if name == "radio":
-            axes["radios"] = tuple(parse_radio(str(value)) for value in axis)
+            axes["radios"] = tuple(parse_radio(str(value), has_rates) for value in axis)
             continue
         if name == "protocol":
             axes["protocols"] = tuple(map(resolve, axis))

@@ -1,4 +1,4 @@
-"""The output of `roamcheck sweep MODEL --set ...`: one line for each combination of parameters."""
+"""The output of a sweep of a Python model or of probabilities: a line for each configuration."""
 
 from __future__ import annotations
 
@@ -7,11 +7,12 @@ from typing import Any
 
 from roamcheck.app import report
 from roamcheck.checker.result import display_status
+from roamcheck.checker.sweeps.report import probabilities
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan, json_results
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 
-from .sweep_tables import print_fault_models
+from .sweep_tables import print_fault_models, print_probabilities, print_text
 
 
 def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -> ExitCode:
@@ -49,6 +50,24 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
         if searches:
             report.say(f"random searches after incomplete explorations: {searches:,}")
         print_fault_models(fault_models, ["label"])
+    return worst(codes)
+
+
+def print_losses(plan: Plan, store: Store, lines: report.JsonLines) -> ExitCode:
+    """Print the finished jobs of a plan that computes probabilities, and return their exit code."""
+    codes = set()
+    for record in json_results(store, plan.jobs):
+        lines.add(record)
+        codes.add(ExitCode(record["exit_code"]))
+    lines.close()
+    rows = probabilities.configurations(store, {job.key for job in plan.jobs})
+    if not lines.quiet:
+        print_text(probabilities.result_sentence(rows))
+        print_probabilities(rows)
+    names = probabilities.varied_settings(rows)
+    for row in rows:
+        if row["error"] is not None:
+            report.warn(f"error: {probabilities.job_name(row, names)}: {row['error']}")
     return worst(codes)
 
 

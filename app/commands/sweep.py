@@ -27,6 +27,7 @@ from roamcheck.app.options import (
 from roamcheck.checker.extras import install_hint
 from roamcheck.checker.loading import loader
 from roamcheck.checker.options import require_choice
+from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.verdicts.verdict import ExitCode
@@ -134,6 +135,9 @@ def sweep(
     Each configuration is explored up to --max-states; if it has more states, seeded random searches
     follow. The results are Parquet files in DIR, which `roamcheck report DIR` summarizes.
 
+    With --loss, each job instead computes what `roamcheck probability` does, for one configuration
+    and one rate. Any probability above 0 counts as a violation.
+
     Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted (finished jobs are
     kept).
     """
@@ -142,7 +146,7 @@ def sweep(
     from roamcheck.checker.sweeps.pipeline import sweep_session
     from roamcheck.checker.sweeps.storage import open_store, parse_location
 
-    from .grid import print_grid
+    from .grid import print_grid, print_losses
 
     if not scenarios and options["generate"] is None and not options["enumerating"]:
         raise click.UsageError(
@@ -152,10 +156,12 @@ def sweep(
     start_time = monotonic()
     if options["master"] == NONE:
         warn_unused(["conf"], "with --master none")
-    if not options["seeds"]:
-        # There are no random searches, but `--generate` still uses `--seed`.
-        seed = () if options["generate"] else ("seed",)
-        warn_unused((*seed, "strategy", "examples", "steps"), "with --seeds 0")
+    # Without random searches, `--generate` still uses `--seed`.
+    sampling = (*(() if options["generate"] else ("seed",)), "strategy", "examples", "steps")
+    if losses := parse_losses(options["loss"]):
+        reject_options(("seeds", *sampling), "does not apply with --loss, which samples nothing")
+    elif not options["seeds"]:
+        warn_unused(sampling, "with --seeds 0")
     parse_location(out)  # a malformed URI is refused before Spark starts
     conf = parse_assignments(options["conf"], "--conf")
     # A grid is the sweep of a Python model over its parameters, as opposed to one of scenarios.
@@ -166,7 +172,7 @@ def sweep(
                 grid_plan(scenarios, parameters, options)
                 if is_grid
                 else scenario_plan(scenarios, options)
-            )
+            ).at_losses(losses)
             store = open_store(out, stack.enter_context(sweep_session(options["master"], conf)))
             stack.enter_context(store.locked())
             plan.prepare(store, resume)  # claims the folder, or verifies that it can be resumed
@@ -175,7 +181,9 @@ def sweep(
             sys.exit(refuse_target(scenarios[0], error, lines) if is_grid else refuse(error))
         # After an early end, Spark may be unable to read the results.
         with suppress(RoamcheckError) if early_code else nullcontext():
-            if is_grid:
+            if losses:
+                code = print_losses(plan, store, lines)
+            elif is_grid:
                 code = print_grid(scenarios[0], plan, store, lines)
             else:
                 total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
@@ -303,6 +311,7 @@ def to_axes(options: SweepOptions) -> Axes:
         chosen = [item for value in values for item in (all_values if value == ALL else [value])]
         return tuple(dict.fromkeys(chosen)) or (None,)
 
+    radios = (parse_radio(text, has_rates=bool(options["loss"])) for text in options["radios"])
     return Axes(
         protocols=axis(options["protocols"], PROTOCOLS),
         readings=axis(options["readings"], NAMED_SETS),
@@ -311,7 +320,7 @@ def to_axes(options: SweepOptions) -> Axes:
         in_flight=axis(options["in_flight"]),
         bounce=axis(options["bounce"]),
         client_links=axis(options["client_links"]),
-        radios=tuple(dict.fromkeys(map(parse_radio, options["radios"]))) or (None,),
+        radios=tuple(dict.fromkeys(radios)) or (None,),
         properties=options["properties"],
     )
 

@@ -61,9 +61,15 @@ AXIS_OPTIONS = (
         multiple=True,
         metavar="LOSS",
         help=(
-            "Message loss: reliable, detected:N or silent:N (repeatable). A scenario that sets its"
-            " own losses keeps them."
+            "Message loss: reliable, detected:N or silent:N (repeatable); with --loss, detected or"
+            " silent. A scenario that sets its own losses keeps them."
         ),
+    ),
+    click.option(
+        "--loss",
+        multiple=True,
+        metavar="[KEY=]P,…",
+        help="Compute probabilities at these rates of loss, as in `probability` (repeatable).",
     ),
     click.option(
         "--property",

@@ -16,6 +16,7 @@ from roamcheck.app.options import (
     common_options,
     parse_assignments,
     refuse,
+    reject_options,
     warn_unused,
 )
 from roamcheck.checker.interrupts import defer_interrupts
@@ -68,6 +69,7 @@ def sweep_report(
     Prints the result, verdicts, violation rates of the random searches, distinct causes with their
     shortest traces, and the slowest jobs. Verdicts of a network are grouped by parameter. For
     scenarios, it adds pseudocode coverage and, with two protocols, what the second fixed and broke.
+    For a sweep with --loss, it prints the probabilities instead.
 
     Exit code: 0 success, 2 bad input, 3 Spark failed, 130 interrupted.
     """
@@ -84,6 +86,9 @@ def sweep_report(
         if html is not None:
             require_writable_file(Path(html))
         summary = run_queries(folder, master, spark_properties(master, conf))
+        if "probabilities" in summary:
+            why = "does not apply to a sweep of probabilities, which has only tables"
+            reject_options(["traces", "figures", "model"], why)
         texts = {cause["cause"]: cause["trace"] for cause in summary["causes"]}
         save_traces(summary["causes"], trace_folder)
         if html is not None:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from roamcheck.app import report
 from roamcheck.checker.loading.assumptions import in_words
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
-from roamcheck.checker.sweeps.report import overview
+from roamcheck.checker.sweeps.report import overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.text import (
     GAP,
@@ -30,13 +30,16 @@ def print_report(location: str, summary: Row) -> None:
 
     `summary` holds the aggregated results of the sweep in the folder `location`. Its "questions" is
     the number of configurations planned. Only the sweep of a Python model has "combinations" of
-    parameters; any other is a sweep of scenarios.
+    parameters. Any other is a sweep of scenarios, unless it has "probabilities".
     """
     for sentence in summary["result"]:
         print_text(sentence)
     if summary["explored"] < summary["questions"]:
         print_text(f"To continue, repeat the sweep command with --resume --out {location}")
-    if summary["explored"]:
+    if "probabilities" in summary:
+        print_probabilities(summary["probabilities"])
+        print_slowest(summary["slowest"], ["label", "scenario", "protocol", "world", "loss"])
+    elif summary["explored"]:
         (print_network_report if "combinations" in summary else print_scenario_report)(summary)
     print_totals(summary["totals"])
     written = [f"figure {path}" for path in summary["figures"]]
@@ -167,6 +170,15 @@ def print_slowest(jobs: list[Row], names: Sequence[str]) -> None:
         job = ", ".join(filter(None, [*text_cells(row, names), search]))
         rows.append([f"{row['seconds']:.2f}", f"{row['states'] or 0:,}", job])
     print_section("slowest jobs", ["seconds", "states", "job"], rows)
+
+
+def print_probabilities(rows: Sequence[Row]) -> None:
+    """Print the probabilities of each property. `rows` are those of the sweep's jobs."""
+    for title, columns, cells in probabilities.tables(rows):
+        print_section(title, columns, cells, keys=len(columns))
+    report.say("")
+    for note in probabilities.notes(rows):
+        print_text(note)
 
 
 # ---- sweeps of networks --------------------------------------------------------------------------

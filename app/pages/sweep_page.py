@@ -8,7 +8,7 @@ from itertools import groupby
 from roamcheck.checker.html import escape
 from roamcheck.checker.loading.assumptions import in_words
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
-from roamcheck.checker.sweeps.report import overview
+from roamcheck.checker.sweeps.report import overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.sweeps.report.queries import MAX_ERRORS
 from roamcheck.checker.text import plural
@@ -27,15 +27,20 @@ OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided",
 
 def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: str | None) -> str:
     """Return the page. `texts` has the shortest trace by cause. `model` is a network's file."""
-    sections = {
-        "Verdicts": heat_map(summary),
-        "Fixed and broken": comparison(summary),
-        "Combinations": combinations(summary),
-        "Errors": errors(summary),
-        "Causes": causes(summary, texts, model),
-        "Rates": rates(summary),
-        "Coverage": coverage(summary),
-    }
+    if "probabilities" in summary:
+        bars = ""
+        sections = {"Probabilities": probability_tables(summary), "Errors": errors(summary)}
+    else:
+        bars = outcome_bars(summary)
+        sections = {
+            "Verdicts": heat_map(summary),
+            "Fixed and broken": comparison(summary),
+            "Combinations": combinations(summary),
+            "Errors": errors(summary),
+            "Causes": causes(summary, texts, model),
+            "Rates": rates(summary),
+            "Coverage": coverage(summary),
+        }
     shown = [(title, markup) for title, markup in sections.items() if markup]
     links = "".join(f'<a href="#s{n}">{title}</a>' for n, (title, _) in enumerate(shown))
     body = "".join(
@@ -52,7 +57,7 @@ def render_sweep(location: str, summary: Row, texts: Mapping[str, str], model: s
         f'<svg width="0" height="0" style="position:absolute"><defs>{MARKERS}</defs></svg>'
         f'<article><p class="over">{escape(effort(location, summary))}</p>'
         f"<h1>{escape(headline)}</h1>{''.join(f'<p>{escape(text)}</p>' for text in others)}"
-        f"{outcome_bars(summary)}<nav>{links}</nav>{body}</article></html>\n"
+        f"{bars}<nav>{links}</nav>{body}</article></html>\n"
     )
 
 
@@ -189,12 +194,22 @@ def combinations(summary: Row) -> str:
     return text_table(["parameters", "states", *properties, "assumes"], cells)
 
 
+def probability_tables(summary: Row) -> str:
+    rows = summary["probabilities"]
+    tables = (
+        f"<h3>{escape(title[0].upper() + title[1:])}</h3>{text_table(columns, cells)}"
+        for title, columns, cells in probabilities.tables(rows)
+    )
+    return "".join([*tables, *map(note, probabilities.notes(rows))])
+
+
 def errors(summary: Row) -> str:
     rows = []
     for row in summary["errors"]:
         seed = None if row["seed"] is None else f"seed {row['seed']}"
         name = row.get("label") or row.get("scenario") or row["place"]
-        job = ", ".join(filter(None, (name, row.get("protocol"), row.get("radio"), seed)))
+        loss = f"loss {row['loss']}" if "loss" in row else None
+        job = ", ".join(filter(None, (name, row.get("protocol"), row.get("radio"), loss, seed)))
         rows.append([job, row["error"]])
     if not rows:
         return ""

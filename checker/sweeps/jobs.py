@@ -12,6 +12,7 @@ from itertools import islice
 from time import monotonic
 from typing import Any
 
+from roamcheck.checker.probability.rates import Loss
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 from .schema import Row
@@ -34,6 +35,7 @@ class Job:
     seed: int | None = None
     cost: float = DEFAULT_COST  # estimated seconds
     attempt: int = 1
+    loss: Loss | None = None  # if set, the job computes probabilities instead of verdicts
 
 
 JobFunction = Callable[[Job], Row]

@@ -11,6 +11,8 @@ from roamcheck import __version__
 from roamcheck.checker.check import check_system
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, search_system
 from roamcheck.checker.options import EngineOptions, SamplingOptions, require_integer
+from roamcheck.checker.probability.analysis import probability_of
+from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.checker.result import PropertyResult, Result
 from roamcheck.checker.system import System
 from roamcheck.checker.verdicts.exit_code import ExitCode
@@ -22,7 +24,7 @@ from .schema import Row
 
 MAX_SEEDS = 1_000_000
 OUTCOMES = {ExitCode.HOLDS: "holds", ExitCode.VIOLATED: "violated", ExitCode.UNDECIDED: "undecided"}
-NAMING_COLUMNS = ("protocol", "readings", "world", "radio")
+NAMING_COLUMNS = ("protocol", "readings", "world", "radio", "loss")
 DEFAULTS: Row = {
     "complete": False,
     "bounded": False,
@@ -65,7 +67,10 @@ class JobLimits:
 
 @dataclass(frozen=True)
 class JobChecker(ABC):
-    """The job function of a sweep: exhaustive without a seed, a random search with one."""
+    """The job function of a sweep: exhaustive without a seed, a random search with one.
+
+    A job with a loss computes probabilities instead.
+    """
 
     limits: JobLimits
     reduce: ClassVar[bool] = True
@@ -89,6 +94,8 @@ class JobChecker(ABC):
         """
         row = self.blank_row(job)
         try:
+            if job.loss is not None:
+                return row | probability_columns(self.load(job), job.loss, self.limits.max_states)
             return row | self.columns(self.run(job))
         except Exception as error:
             # A RoamcheckError means invalid input. Any other exception is a fault of the checker.
@@ -98,7 +105,9 @@ class JobChecker(ABC):
     def blank_row(self, job: Job) -> Row:
         """Return the row without a result. "tabled" is the default exhaustive engine."""
         engine = "tabled" if job.seed is None else self.limits.strategy
-        return DEFAULTS | {"engine": engine, "version": __version__} | self.identify(job)
+        loss = None if job.loss is None else format_loss(job.loss)
+        row = {"engine": engine, "version": __version__, "loss": loss}
+        return DEFAULTS | row | self.identify(job)
 
     def death_row(self, job: Job, how: str) -> Row:
         """Return the error row of a job whose process died, as in `how` = "exited with code 1"."""
@@ -164,6 +173,38 @@ def result_columns(result: Result) -> Row:
     else:
         row |= {"runs": stats.examples, "steps": stats.transitions}
     return row | {"states": stats.states, "depth": stats.depth}
+
+
+def probability_columns(system: System, loss: Loss, max_states: int) -> Row:
+    """Compute the probability of violating each property, and return the columns that hold it."""
+    if (reason := system.why_not_applicable()) is not None:
+        return {"outcome": "not-applicable", "exit_code": int(ExitCode.HOLDS), "warnings": [reason]}
+    (result,) = probability_of(system, [loss], EngineOptions(max_states))
+    if result.stats.interrupted:  # so that no partial result is stored
+        raise KeyboardInterrupt
+    record = result.to_json()
+    del record["seconds"]
+    code = result.exit_code()
+    return {
+        "outcome": OUTCOMES[code],
+        "exit_code": int(code),
+        "complete": result.stats.complete,
+        "bounded": result.stats.bounded,
+        "states": result.stats.states,
+        "fault_model": list(result.assumptions),
+        "probabilities": [
+            {
+                "property": name,
+                "min": prop.min,
+                "max": prop.max,
+                "min_bounds": list(prop.min_bounds),
+                "max_bounds": list(prop.max_bounds),
+            }
+            for name, prop in result.properties.items()
+        ],
+        "warnings": [*result.warnings, *(f"{n}: {why}" for n, why in result.skipped.items())],
+        "result": json.dumps(record),
+    }
 
 
 def verdict_entry(name: str, prop: PropertyResult) -> Row:

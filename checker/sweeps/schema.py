@@ -43,6 +43,13 @@ _VIOLATION = [
     ("cause_lines", _TEXTS),
     ("trace", pa.string()),
 ]
+_PROBABILITY = [
+    ("property", pa.string()),
+    ("min", pa.float64()),
+    ("max", pa.float64()),
+    ("min_bounds", pa.list_(pa.float64())),
+    ("max_bounds", pa.list_(pa.float64())),
+]
 IDENTITY = pa.schema(
     [
         ("job", pa.string()),
@@ -90,6 +97,8 @@ JOBS = pa.schema(
         ("error", pa.string()),
         ("attempt", pa.int32()),
         ("seconds", pa.float64()),
+        ("loss", pa.string()),
+        ("probabilities", pa.list_(pa.struct(_PROBABILITY))),
     ]
 )
 VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])

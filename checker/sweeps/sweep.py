@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import count
 from tempfile import TemporaryFile
 from typing import Any
 
+from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.probability.analysis import validate
+from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -20,15 +23,17 @@ from .rows import JobLimits
 from .schema import Row
 from .store import Store
 
-NETWORK, SCENARIOS = "network", "scenarios"
+NETWORK, SCENARIOS, PROBABILITY = "network", "scenarios", "probability"
 SECONDS_PER_STEP = 1e-5
+# With the parameters and the world, these name a job of probabilities that has no result.
+UNSOLVED_NAMES = ("place", "protocol", "readings", "radio", "loss")
 
 
 @dataclass(frozen=True)
 class Plan:
     """Everything that is needed to run a sweep."""
 
-    kind: str  # NETWORK or SCENARIOS
+    kind: str  # NETWORK, SCENARIOS or PROBABILITY
     asked: Mapping[str, Any] = field(repr=False)  # what `--resume` compares
     jobs: JobList  # one exploration for each configuration
     limits: JobLimits
@@ -37,6 +42,23 @@ class Plan:
     def prepare(self, store: Store, resume: bool) -> None:
         """Claim the store for this sweep, or verify that it can be resumed. Raises FileError."""
         store.prepare(self.kind, self.asked, len(self.jobs), resume)
+
+    def at_losses(self, losses: Sequence[Loss]) -> Plan:
+        """Return the plan that computes the probabilities of each configuration at each loss.
+
+        The losses are not part of `asked`, so `--resume` can add more. Without any, the plan is
+        unchanged. Raises UsageError.
+        """
+        if not losses:
+            return self
+        validate(losses, EngineOptions())
+        distinct = {format_loss(loss): loss for loss in losses}
+        jobs = JobList(
+            replace(job, key=signature(job.key, text), loss=loss)
+            for job in self.jobs
+            for text, loss in distinct.items()
+        )
+        return replace(self, kind=PROBABILITY, jobs=jobs, limits=replace(self.limits, seeds=()))
 
     def searches(self, job: Job) -> Iterator[Job]:
         """Yield the random searches that follow an incomplete exploration.
@@ -104,7 +126,7 @@ def search_jobs(plan: Plan, store: Store) -> Iterator[Job]:
 def export(plan: Plan, store: Store) -> None:
     """Update the files that derive from the job rows."""
     store.export_violations()
-    if plan.kind == NETWORK:
+    if plan.kind != SCENARIOS:
         store.export_lines(json_results(store))
 
 
@@ -126,6 +148,9 @@ def json_results(store: Store, jobs: JobList | None = None) -> Iterator[Row]:
         "error",
         "exit_code",
         "seconds",
+        *UNSOLVED_NAMES,
+        "outcome",
+        "warnings",
     ]
     offsets: dict[int, list[tuple[int, int]]] = {}  # (order, offset), by configuration number
     numbers: dict[str, int] = {}  # by the key of the exploration
@@ -151,8 +176,11 @@ def json_results(store: Store, jobs: JobList | None = None) -> Iterator[Row]:
 
 def json_result(row: Row) -> Row:
     """Return a job's row as a record of `grid.jsonl`."""
-    if row["error"] is not None:
-        return {"set": row["params"], **{key: row[key] for key in ("world", "error", "exit_code")}}
+    if row["error"] is not None or row["result"] is None:
+        keys = ["world", "error", "exit_code"]
+        if row["loss"] is not None:
+            keys += [*UNSOLVED_NAMES, "outcome", "warnings"]
+        return {"set": row["params"], **{key: row[key] for key in keys}}
     seconds = round(row["seconds"], 3)
     return {**json.loads(row["result"]), "seconds": seconds, "exit_code": row["exit_code"]}
 

@@ -190,7 +190,9 @@ FORMS = [
             "warned": "at-most",
             "reaches": {
                 SESSION: "master conf",
-                f"{CHECKER}.sweeps.sweep.run_phases": (f"{CONFIG} {SAMPLING} generate enumerate"),
+                f"{CHECKER}.sweeps.sweep.run_phases": (
+                    f"{CONFIG} {SAMPLING} generate enumerate loss"
+                ),
             },
         },
         network={
@@ -435,6 +437,18 @@ def test_prove_refuses_a_python_model_that_is_no_variant(stored):
             "run MODEL --tasks --protocol mft-pubsub-r --reading acknowledged-links=on",
             "--fault loss=nan",
         ),
+        *(
+            ("sweep MODEL --master none --out out --loss 0.1", option)
+            for option in (
+                "--seeds 1",
+                "--seed 1",
+                "--strategy random",
+                "--examples 1",
+                "--steps 1",
+            )
+        ),
+        ("sweep MODEL --master none --out out --loss 0.1", "--radio silent:1"),
+        ("sweep MODEL --master none --out out", "--loss 2"),
         ("check MODEL", "--resume"),
         ("check MODEL", "--master local"),
         ("check MODEL --world both", "--checkpoint saved"),

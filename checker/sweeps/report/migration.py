@@ -27,7 +27,7 @@ from roamcheck.checker.sweeps.parquet import read_rows, to_table
 from roamcheck.checker.sweeps.schema import JOBS, VIOLATIONS, Row
 from roamcheck.checker.sweeps.storage import LocalStore, RemoteStore, Store, open_store
 from roamcheck.checker.sweeps.store import LOG, MANIFEST
-from roamcheck.checker.sweeps.sweep import NETWORK, SCENARIOS
+from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.model import formats
 from roamcheck.model.scenario import WORLDS, Assumptions
 from roamcheck.model.scenario.data import BROKERS_APART
@@ -75,7 +75,8 @@ def sweep_manifest(store: Store) -> Manifest:
             f"{store.location}: holds an evaluation, not a sweep; `roamcheck evaluate` prints its"
             " own report"
         )
-    if manifest["kind"] not in (NETWORK, SCENARIOS) or type(manifest.get("questions")) is not int:
+    kinds = (NETWORK, SCENARIOS, PROBABILITY)
+    if manifest["kind"] not in kinds or type(manifest.get("questions")) is not int:
         raise FileError(f'{store.location}/{MANIFEST}: damaged: invalid "kind" or "questions"')
     return manifest
 

@@ -19,6 +19,8 @@ from roamcheck.checker.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.spec.properties import PROPERTIES
 
+from . import probabilities
+
 Row = Mapping[str, Any]
 Group = tuple[str, ...]  # the phrases that name some configurations, such as ("modular", "n=2")
 Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
@@ -105,6 +107,8 @@ def result_sentences(summary: Row) -> list[str]:
             f"Not finished: {summary['explored']:,} of"
             f" {plural(summary['questions'], 'configuration')} explored."
         )
+    if "probabilities" in summary:
+        return [*sentences, probabilities.result_sentence(summary["probabilities"])]
     if summary["comparison"]:
         sentences.append(comparison_sentence(summary["comparison"]))
     for name, counts in outcomes_by_model(summary).items():

@@ -35,7 +35,7 @@ SHARED_COLUMNS = [field.name for field in IDENTITY if not pa.types.is_map(field.
 JOB_COLUMNS = [
     *SHARED_COLUMNS,
     *("params", "complete", "bounded", "states", "runs", "error", "seconds"),
-    *("verdicts", "traces", "lines", "fault_model"),
+    *("verdicts", "traces", "lines", "fault_model", "loss"),
 ]
 # The columns of query results that SQLite has no type for.
 JSON_COLUMNS = frozenset({"cause_lines", "params", "fault_model"})

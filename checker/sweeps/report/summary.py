@@ -8,9 +8,9 @@ from typing import Any
 from roamcheck.checker.storage.filenames import safe_stem
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.storage import Store
-from roamcheck.checker.sweeps.sweep import NETWORK
+from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS
 
-from . import queries
+from . import probabilities, queries
 from .comparison import compare_protocols
 from .migration import sweep_manifest
 from .overview import result_sentences, with_rate
@@ -22,12 +22,14 @@ NETWORK_SECTIONS = {
     "verdicts": queries.NETWORK_VERDICTS,
     "parameters": queries.BY_PARAMETER,
     "rates": queries.NETWORK_RATES,
+    "causes": queries.causes(queries.NETWORK_NAMES),
 }
 SCENARIO_SECTIONS = {
     "outcomes": queries.outcomes(queries.SCENARIO_GROUPS),
     "verdicts": queries.SCENARIO_VERDICTS,
     "rates": queries.SCENARIO_RATES,
     "coverage": queries.COVERED_LINES,
+    "causes": queries.causes(queries.SCENARIO_NAMES),
 }
 
 
@@ -43,15 +45,17 @@ def summarize(
     """
     manifest = sweep_manifest(store)
     sections = section_queries(manifest["kind"])
-    results: dict[str, list[Row]] = {}
+    results: dict[str, list[Row]] = {"rates": [], "causes": []}  # probabilities have neither
     with open_backend(store) as backend:
         for number, (name, query) in enumerate(sections.items(), 1):
             on_progress(f"query {number} of {len(sections)}: {name}")
             results[name] = backend.rows(query)
         comparison = None
-        if len({row.get("protocol") for row in results["outcomes"]} - {None}) == 2:
+        if len({row.get("protocol") for row in results.get("outcomes", ())} - {None}) == 2:
             on_progress("comparing the protocols")
             comparison = compare_protocols(backend)
+    if manifest["kind"] == PROBABILITY:
+        results["probabilities"] = probabilities.configurations(store)
     results["rates"] = [*map(with_rate, results["rates"])]
     if "coverage" in results:
         results["coverage"] = coverage(results["coverage"], printed_lines)
@@ -73,13 +77,16 @@ def summarize(
 
 def section_queries(kind: str) -> dict[str, str]:
     """Return the SQL query of each section of the report, for this kind of sweep."""
-    names = queries.NETWORK_NAMES if kind == NETWORK else queries.SCENARIO_NAMES
+    names, sections = {
+        NETWORK: (queries.NETWORK_NAMES, NETWORK_SECTIONS),
+        SCENARIOS: (queries.SCENARIO_NAMES, SCENARIO_SECTIONS),
+        PROBABILITY: (queries.PROBABILITY_NAMES, {}),
+    }[kind]
     return {
         "totals": queries.TOTALS,
-        **(NETWORK_SECTIONS if kind == NETWORK else SCENARIO_SECTIONS),
+        **sections,
         "slowest": queries.slowest_jobs(names),
         "errors": queries.failed_jobs(names),
-        "causes": queries.causes(names),
     }
 
 

@@ -44,8 +44,12 @@ class Radio:
         return self.kind if self.kind == "reliable" else f"{self.kind}:{self.losses}"
 
 
-def parse_radio(text: str) -> Radio:
-    """Parse "reliable", "detected:N" or "silent:N". Raises UsageError."""
+def parse_radio(text: str, has_rates: bool = False) -> Radio:
+    """Parse "reliable", "detected:N" or "silent:N". Rates of loss replace N. Raises UsageError."""
+    if has_rates:
+        if text not in ("detected", "silent"):
+            raise UsageError(f"--radio {text!r}: expected detected or silent with rates of loss")
+        return Radio(text, 0)
     kind, colon, number = text.partition(":")
     has_valid_limit = number.isdecimal() and 0 < int(number) <= 1000
     is_valid = not colon if kind == "reliable" else has_valid_limit

@@ -55,7 +55,11 @@ class ScenarioChecker(JobChecker):
         if (config := source.config) is None:
             return {"place": source.origin}
         assume = config.assume
-        losses = config.scenario.free.losses
+        radio = assume.radio
+        if job.loss is not None:  # it replaces the budget, and makes a reliable radio lossy
+            radio = "silent" if radio == "reliable" else radio
+        elif radio != "reliable":
+            radio += f":{config.scenario.free.losses}"
         return {
             "place": source.origin,
             "scenario": config.scenario.name,
@@ -65,7 +69,7 @@ class ScenarioChecker(JobChecker):
             "in_flight": assume.in_flight,
             "bounce": assume.bounce,
             "client_links": assume.client_links,
-            "radio": assume.radio if assume.radio == "reliable" else f"{assume.radio}:{losses}",
+            "radio": radio,
             "reading_values": config.reading_values(include_unused=True),
         }
 

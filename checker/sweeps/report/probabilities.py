@@ -1,0 +1,123 @@
+"""A sweep of probabilities in words and cells, shared by the terminal and the page."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from roamcheck.checker.probability.display import format_interval
+from roamcheck.checker.probability.mdp import Interval
+from roamcheck.checker.sweeps.store import Store
+from roamcheck.checker.text import plural
+
+Row = Mapping[str, Any]
+# The columns that name a configuration, with their headings.
+SETTINGS = {
+    "network": "network",
+    "scenario": "scenario",
+    "place": "file",
+    "label": "parameters",
+    "protocol": "protocol",
+    "readings": "readings",
+    "world": "world",
+    "in_flight": "in-flight",
+    "bounce": "bounce",
+    "client_links": "client-links",
+    "radio": "radio",
+    "loss": "loss",
+}
+RESULTS = ("outcome", "complete", "states", "probabilities", "fault_model", "warnings", "error")
+
+
+class Table(NamedTuple):
+    title: str
+    columns: list[str]
+    rows: list[list[str]]
+
+
+def configurations(store: Store, keys: Collection[str] | None = None) -> list[dict[str, Any]]:
+    """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
+    rows = store.rows(["job", "number", *SETTINGS, *RESULTS])
+    chosen = (row for row in rows if keys is None or row["job"] in keys)
+    return sorted(chosen, key=lambda row: row["number"])
+
+
+def result_sentence(rows: Sequence[Row]) -> str:
+    counts = Counter(row["outcome"] for row in rows)
+    phrases = {
+        "violated": "a required property can be violated in {}",
+        "holds": "all hold with probability 1 in {}",
+        "undecided": "the bounds do not tell in {}",
+        "not-applicable": "the protocol does not apply in {}",
+        "error": "an error ended {}",
+    }
+    parts = [phrase.format(f"{counts[key]:,}") for key, phrase in phrases.items() if counts[key]]
+    return f"Of {plural(len(rows), 'configuration')}, {'; '.join(parts) or 'none has a result'}."
+
+
+def varied_settings(rows: Sequence[Row]) -> list[str]:
+    """Return the settings that tell the configurations apart, and the loss."""
+    names: list[str] = []
+    distinct = 1
+    for name in SETTINGS:
+        # This omits a setting that follows from earlier ones, as `bounce` does from the world.
+        count = len({tuple(row[key] for key in (*names, name)) for row in rows})
+        if count > distinct or name == "loss":
+            names.append(name)
+            distinct = count
+    return names
+
+
+def job_name(row: Row, names: Sequence[str]) -> str:
+    parts = (f"loss {row[name]}" if name == "loss" else row[name] for name in names)
+    return ", ".join(filter(None, parts))
+
+
+def tables(rows: Sequence[Row]) -> Iterator[Table]:
+    """Yield a table for each property that can be violated. Equal tables are merged."""
+    solved = [row for row in rows if row["probabilities"]]
+    names = varied_settings(solved)
+    cells: dict[str, list[tuple[str, ...]]] = {}  # by property
+    for row in solved:
+        for entry in row["probabilities"]:
+            bounds = (Interval(*entry[key]) for key in ("min_bounds", "max_bounds"))
+            line = (*(row[name] or "" for name in names), *map(format_interval, bounds))
+            cells.setdefault(entry["property"], []).append(line)
+    merged: dict[tuple[tuple[str, ...], ...], list[str]] = {}
+    zeros = never_violated(rows)
+    for name, lines in cells.items():
+        if name not in zeros:
+            merged.setdefault(tuple(lines), []).append(name)
+    columns = [*(SETTINGS[name] for name in names), "min", "max"]
+    for table, properties in merged.items():
+        title = f"probability of violating {', '.join(properties)}"
+        yield Table(title, columns, [[*line] for line in table])
+
+
+def never_violated(rows: Sequence[Row]) -> list[str]:
+    entries = [entry for row in rows for entry in row["probabilities"] or ()]
+    possible = {entry["property"] for entry in entries if entry["max"] > 0}
+    return [*dict.fromkeys(e["property"] for e in entries if e["property"] not in possible)]
+
+
+def notes(rows: Sequence[Row]) -> Iterator[str]:
+    """Yield what the tables leave out: the zeros, the shared settings and the warnings."""
+    solved = [row for row in rows if row["probabilities"]]
+    if zeros := never_violated(rows):
+        yield f"0 wherever it was computed: {', '.join(zeros)}"
+    if cut := sum(not row["complete"] for row in solved):
+        yield f"[a, b] are bounds: --max-states stopped {plural(cut, 'configuration')}"
+    shared = [
+        f"{heading} {solved[0][name]}"
+        for name, heading in SETTINGS.items()
+        if name != "place" and len({row[name] for row in solved}) == 1 and solved[0][name]
+    ]
+    if shared:
+        yield f"in every configuration: {', '.join(shared)}"
+    assumed = Counter(phrase for row in solved for phrase in row["fault_model"])
+    if common := [phrase for phrase, count in assumed.items() if count == len(solved)]:
+        others = "; --json has what only some assume" if len(common) < len(assumed) else ""
+        yield f"assumes: {'; '.join(common)}{others}"
+    for warning, count in Counter(text for row in rows for text in row["warnings"]).items():
+        yield f"note on {plural(count, 'configuration')}: {warning}"

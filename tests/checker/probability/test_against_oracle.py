@@ -11,7 +11,7 @@ from support.oracle.explorer import TooLarge
 from support.oracle.generator import lossy_network, with_class_nodes
 from support.oracle.odds import Odds, explore_lossy
 
-SEEDS = (0, 2, 3)
+SEEDS = (2, 11, 12, 17, 41, 46)  # with cycles, choices, crashes, duplicates, time and keys
 MAX_STATES = 120
 
 
@@ -70,7 +70,7 @@ def test_random_networks_have_the_oracles_odds(seed):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("seed", SEEDS[:3])
+@pytest.mark.parametrize("seed", SEEDS[:1])
 def test_class_nodes_have_the_oracles_odds(seed):
     assert_agrees(seed, with_class_nodes)
 

@@ -63,7 +63,7 @@ def link_assumptions(net: Network) -> Iterator[str]:
         yield f"synchronous delivery on {', '.join(synchronous)}"
     # `assumed_faults` states the budgets that are given by link.
     if FaultBudget(net, "losses").is_random:
-        yield "messages are lost independently"
+        yield "messages are lost independently, on arrival"
     elif net.losses and not isinstance(net.losses, Mapping):
         yield at_most(net.losses, "lost message", "lost messages")
     if may_lose and net.return_lost:

@@ -22,10 +22,12 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.checker.verdicts.verdict import Holds, NotApplicable
+from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
 
 from .coins import keys_of, validate_loss
+from .deferrals import refuse_observable_deferrals
 from .display import PRECISION
 from .rates import Loss
 from .result import NOTHING_KNOWN, ProbabilityResult
@@ -63,7 +65,7 @@ def probability_of(
     builder = system.with_random_losses(keys if is_keyed else None).builder()
     builder.merge_dict_orders(True)
     builder.allow_symmetry("it would merge executions that differ in fairness")
-    return builder.with_model(Analysis(builder, losses, options, progress, monotonic()).attempt)
+    return builder.with_layout(Analysis(builder, losses, options, progress, monotonic()).attempt)
 
 
 def validate(losses: Sequence[Loss], options: EngineOptions) -> None:
@@ -90,7 +92,7 @@ class Analysis:
     began: float
     interrupted: bool = False  # it outlasts a restart that a deferred guard asks for
 
-    def attempt(self, model: Model) -> list[ProbabilityResult]:
+    def attempt(self, model: Model, layout: NodeLayout) -> list[ProbabilityResult]:
         skipped = self.skipped(model)
         # A search goes on where it was if the model has only gained steps.
         learned = {} if model.hints.learned is None else model.hints.learned
@@ -98,7 +100,7 @@ class Analysis:
         if search is None or not adopt(search, model):
             search = learned[LossSearch] = LossSearch(model, self.options.max_depth)
         search.prepare(self.losses)
-        run = Run(self, search, [p for p in model.properties if p.name not in skipped])
+        run = Run(self, search, layout, [p for p in model.properties if p.name not in skipped])
         with gc_disabled():
             run.finish()
         stats = replace(run.stats(), seconds=monotonic() - self.began)
@@ -145,10 +147,13 @@ class Analysis:
 class Run:
     """The search of one build of the model, and what is known of the probabilities so far."""
 
-    def __init__(self, analysis: Analysis, search: LossSearch, properties: list[Property]) -> None:
+    def __init__(
+        self, analysis: Analysis, search: LossSearch, layout: NodeLayout, properties: list[Property]
+    ) -> None:
         self.analysis = analysis
         self.builder = analysis.builder
         self.search = search
+        self.layout = layout
         self.properties = {prop.name: prop for prop in properties}
         self.properties.setdefault(
             NO_EXCEPTION, Property(NO_EXCEPTION, PropertyKind.EVERY_STATE, ())
@@ -156,6 +161,7 @@ class Run:
         # For each loss, by property. Every entry is sound at all times, so Ctrl-C can come at any.
         self.table = [dict.fromkeys(self.properties, NOTHING_KNOWN) for _ in analysis.losses]
         self.estimates: Estimates | None = None
+        self.deferrals: list[tuple[Channel, list[int]]] = []  # of the latest `estimates`
         self.stopped: str | None = None
         self.audit: Audit | None = None
 
@@ -178,6 +184,8 @@ class Run:
             self.analysis.interrupted = True
         except MemoryError:
             self.stopped = OUT_OF_MEMORY
+        # Only now is it known whether a property reads the messages in flight.
+        refuse_observable_deferrals(self.search, self.layout, self.deferrals)
 
     def explore(self) -> None:
         """Search to the end, to a limit, or until further states cannot change the digits."""
@@ -211,7 +219,10 @@ class Run:
         from .graph import LossGraph
 
         self.estimates = None  # free the previous one first
-        self.estimates = Estimates(LossGraph(self.search))
+        graph = LossGraph(self.search)
+        self.deferrals = [*graph.deferrals()]
+        refuse_observable_deferrals(self.search, self.layout, self.deferrals)
+        self.estimates = Estimates(graph)
         return self.estimates
 
     def solve(self) -> None:
@@ -299,5 +310,5 @@ class Run:
                 f"a handler raises {summarize(search.exception)}; the other properties count such"
                 " an execution as unexplored, and `check` shows a trace"
             )
-        if self.estimates is not None:
-            yield from self.estimates.graph.warnings(self.properties.values(), self.is_complete)
+        if self.estimates is not None and self.is_complete:
+            yield from self.estimates.graph.warnings(self.properties.values())

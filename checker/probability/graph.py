@@ -22,6 +22,7 @@ from roamcheck.checker.liveness.graph import PRUNED
 from roamcheck.checker.liveness.properties import is_satisfiable
 from roamcheck.checker.verdicts.failures import is_handler_failure
 from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
 from roamcheck.nodes.errors import UsageError
 
@@ -66,7 +67,7 @@ class LossGraph:
         self.step = np.array(search.graph.steps[: out[-1]], np.int32)
         self.target = number[np.array(search.graph.targets[: out[-1]], np.int64)]
         self.source = np.repeat(np.arange(count, dtype=np.int32), np.diff(out))
-        self.deferred: Integers = self.step[:0]  # losses of messages that cannot be delivered
+        self.deferred: Integers = self.step[:0]  # the edges that lose an undeliverable message
         self.process = self.decision_process(number[search.initial])
 
         width = len(model.layout.slots)
@@ -104,18 +105,18 @@ class LossGraph:
             failing |= self.states.failing(predicate, among[: self.count] & ~failing)
         return self.padded(failing)
 
-    def warnings(self, properties: Iterable[Property], is_complete: bool) -> Iterator[str]:
-        """Yield the reasons why a probability may say less than it seems to."""
-        for step in (self.model.steps[index] for index in distinct(self.deferred)):
+    def deferrals(self) -> Iterator[tuple[Channel, list[int]]]:
+        """Yield lossy channels, with the search's states in which one of their messages waits."""
+        steps = self.step[self.deferred]
+        for index in distinct(steps):
+            step = self.model.steps[index]
             if step.action == "lose":
                 ends = dict(step.arguments)
-                yield Caveat(
-                    f"{ends['to']} defers a message from {ends['from']}, which can be lost only"
-                    " once it would be accepted; `check` also loses it while it waits"
-                )
-                break
-        if not is_complete:
-            return
+                states = self.source[self.deferred[steps == index]].tolist()
+                yield (ends["from"], ends["to"]), [self.search.expanded[k] for k in states]
+
+    def warnings(self, properties: Iterable[Property]) -> Iterator[str]:
+        """Yield the reasons why a complete search may say less than it seems to."""
         if any(map(any, self.search.coins.rates)) and not self.process.mdp.coin.any():
             yield Caveat("no message could be lost")
         for prop in properties:
@@ -138,7 +139,7 @@ class LossGraph:
         edges = np.flatnonzero(~is_loss)
         first = np.searchsorted(key[losses], key[edges])
         number = np.searchsorted(key[losses], key[edges], "right") - first
-        self.deferred = self.step[losses[~is_member(key[losses], np.sort(key[edges]))]]
+        self.deferred = losses[~is_member(key[losses], np.sort(key[edges]))]
         # A scenario may spare kinds of message. In a network, a loss can only have been deferred.
         if not self.model.is_scenario and np.any((number == 0) & (toss[edges] != NO_TOSS)):
             raise UsageError(

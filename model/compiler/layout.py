@@ -106,6 +106,7 @@ class NodeLayout(ABC):
         self.further_lanes = {
             name: channel for channel in self.channels for name in self.lane_slots(channel)[1:]
         }
+        self.has_shown_in_flight = False  # whether user code has read `net.in_flight`
         self.can_receive = cache(lambda name: self.has_handler(name, "receive"))
 
     @abstractmethod

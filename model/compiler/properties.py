@@ -590,6 +590,7 @@ def in_flight(compiler: NetworkCompiler, values: Sequence[Any]) -> tuple[tuple[s
     """Return the messages in flight, as (sender, receiver, message)."""
     # Forces a rebuild if delivered messages stay on channels, where they would seem in flight.
     compiler.observe_channels()
+    compiler.has_shown_in_flight = True
     slot = compiler.slot
     # The slot ("ended", u, v) lists TCP connections that have ended with messages still to read.
     queues = [

@@ -79,9 +79,9 @@ def message_assumptions(config: ScenarioConfig, has_random_losses: bool) -> Iter
     else:
         kinds = f" ({' '.join(assume.lossy)})" if assume.lossy else ""
         awareness = "which the sender detects" if assume.radio == "detected" else "silently"
-        lost = (
-            "random messages" if has_random_losses else f"at most {plural(free.losses, 'message')}"
-        )
-        yield f"the radio loses {lost}{kinds}, {awareness}"
+        lost = f"at most {plural(free.losses, 'message')}{kinds}"
+        if has_random_losses:
+            lost = f"random messages{kinds} on arrival"
+        yield f"the radio loses {lost}, {awareness}"
     if free.repeats:
         yield f"at most {plural(free.repeats, 'premature retransmission')}"

@@ -20,6 +20,7 @@ from roamcheck import (
     Program,
     ResetTimer,
     RoamcheckError,
+    check,
     load,
 )
 from roamcheck.checker.audit.lockstep import Lockstep
@@ -202,9 +203,79 @@ class WaitsForTwo(Sink):
         return LATER if message == 1 and 2 not in self.got else super().receive(sender, message)
 
 
-def test_a_deferred_message_is_tossed_once():
-    network = pipe(1, 2, order="any", sink=WaitsForTwo)
+@dataclass(frozen=True)
+class Mute:
+    """Sends like `Source`, but has no `returned`."""
+
+    messages: tuple = (1, 2)
+
+    def start(self):
+        return self, [("sink", message) for message in self.messages]
+
+
+@dataclass(frozen=True)
+class Impatient(Mute):
+    has_given_up: bool = False
+
+    def timers(self):
+        return {} if self.has_given_up else {"sink": 1}
+
+    def timeout(self, name):
+        return replace(self, has_given_up=True)
+
+
+def waiting(source, **keywords):
+    keywords.setdefault("when_quiescent", [gets_one])
+    return Network({"source": source, "sink": WaitsForTwo()}, **keywords)
+
+
+def is_drained(net):
+    return not net.in_flight
+
+
+@pytest.mark.parametrize(
+    ("network", "effect"),
+    [
+        (waiting(Mute()), "unblock the next message"),
+        (waiting(Mute(), latency=(1, 2)), "unblock the next message"),
+        (waiting(Impatient(), order="any"), "let a timer of source fire"),
+        (waiting(Source(), return_lost=True), "change what source.returned gets"),
+        (waiting(Source(), disconnects=1), "change what source.returned gets"),
+        (waiting(Mute((1,)), when_quiescent=[is_drained]), "change net.in_flight"),
+    ],
+)
+def test_a_deferred_message_is_refused_if_its_loss_would_show(network, effect):
+    with pytest.raises(RoamcheckError, match=f"from source that sink defers.*{effect}"):
+        solve(network)
+    assert solve(network, {("source", "sink"): 0}).stats.complete
+
+
+@pytest.mark.parametrize(("source", "latency"), [(Mute, None), (Impatient, (1, 2))])
+def test_a_deferred_message_is_tossed_once(source, latency):
+    network = waiting(source(), order="any", latency=latency)
     assert extremes(network, gets_one) == approx((1 - Q * Q, 1 - Q * Q))
+    assert not solve(network).warnings
+
+
+def test_a_deferred_message_may_wait_alone_on_a_fifo_channel():
+    def got_one(net):
+        return 1 in net.nodes["sink"].got
+
+    network = waiting(
+        Mute((1,)), moves=[Inject("sink", 2)], when_quiescent=[], eventually_always=[got_one]
+    )
+    assert extremes(network, got_one) == approx((P, P))
+
+
+def test_a_message_is_lost_on_arrival_and_the_result_says_so():
+    def returns_in_order(source):
+        return source.back != (2, 1)
+
+    network = pipe(1, 2, return_lost=True, losses=2, always=[returns_in_order])
+    assert check(network)[returns_in_order].failed  # it can lose the second message first
+    result = solve(network)
+    assert result[returns_in_order].max == 0
+    assert "messages are lost independently, on arrival" in result.assumptions
 
 
 def test_a_message_in_flight_at_a_disconnect_is_returned_without_a_toss():
@@ -388,6 +459,16 @@ def test_an_exception_is_a_violation_and_leaves_the_other_properties_open(sink, 
     assert (result[gets_one].min, result[gets_one].max) == approx((P * P, P))
     assert not result[gets_one].is_exact
     assert any("out of order" in warning for warning in result.warnings)
+
+
+def test_an_exception_in_timers_is_no_disagreement_of_the_audit():
+    class Broken(Polling):
+        def timers(self):
+            assert not self.got
+            return {}
+
+    result = solve(pipe(sink=dataclass(frozen=True)(Broken)))
+    assert (result.no_exception.min, result.no_exception.max) == approx((Q, Q))
 
 
 def test_goals_are_skipped_and_cannot_be_selected():

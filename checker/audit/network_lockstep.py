@@ -74,13 +74,14 @@ class NetworkLockstep(Lockstep):
         """Compare the timers and actions of a node, which share their steps."""
         layout = self.executor.layout
         subject = f"the timers of {name}"
-        timers = self.executed(subject, lambda: layout.timers(live))
+        # The search's side comes first, since only it reports an exception as a handler's.
         expected = self.searched(subject, lambda: dict(self.compiler.timers(searched)))
+        timers = self.executed(subject, lambda: layout.timers(live))
         if timers != expected:
             self.disagree(subject, short.repr(timers), short.repr(expected))
         subject = f"the actions of {name}"
-        actions = self.executed(subject, lambda: layout.actions(live))
         listed = self.searched(subject, lambda: self.compiler.actions(searched))
+        actions = self.executed(subject, lambda: layout.actions(live))
         # The search lists the actions of every set order, so it may have more.
         for action in actions:
             if next(Comparison(has_sharing=False).matches(action, listed), None) is None:

@@ -59,7 +59,8 @@ def effects_of_loss(
 
 
 def values(search: LossSearch, slot: int, states: Iterable[int]) -> list[Any]:
-    return [search.values[value] for value in {search.states[i][slot] for i in states}]
+    value_ids: set[Any] = {search.states[i][slot] for i in states}
+    return [search.values[value_id] for value_id in value_ids]
 
 
 def timers_of(search: LossSearch, layout: NodeLayout, node: str) -> set[str]:

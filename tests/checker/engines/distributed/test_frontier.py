@@ -88,7 +88,12 @@ def scenario(name: str, protocol: str = "mft-pubsub") -> Model:
 
 def comparable(result: Exploration) -> tuple[Any, ...]:
     """Return the fields of an exploration on which all engines must agree."""
-    return result.counts, result.verdicts, result.complete, result.steps_by_action, result.unfired
+    # Each engine words its own reason for leaving a property undecided.
+    verdicts = {
+        name: Unknown if isinstance(verdict, Unknown) else verdict
+        for name, verdict in result.verdicts.items()
+    }
+    return result.counts, verdicts, result.complete, result.steps_by_action, result.unfired
 
 
 # ---- agreement with other engines ----------------------------------------------------------------

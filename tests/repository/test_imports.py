@@ -80,9 +80,16 @@ def module_of(file: str) -> str:
     return f"{package_of(file)}.{Path(file).stem}"
 
 
+@cache
+def nodes_of(tree: ast.AST) -> list[ast.AST]:
+    """Return the nodes that some rule looks at. Walking the tree is most of a rule's cost."""
+    kinds = ast.Import | ast.ImportFrom | ast.Call | ast.Attribute
+    return [node for node in ast.walk(tree) if isinstance(node, kinds)]
+
+
 def imports(tree: ast.AST, package: str) -> Iterator[str]:
     """Yield every imported module's absolute name; for `from a import b`, both `a` and `a.b`."""
-    for node in ast.walk(tree):
+    for node in nodes_of(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -94,7 +101,7 @@ def imports(tree: ast.AST, package: str) -> Iterator[str]:
 
 def calls(tree: ast.AST, *names: str) -> Iterator[int]:
     """Yield the lines that call a function or method with one of these names."""
-    for node in ast.walk(tree):
+    for node in nodes_of(tree):
         match node:
             case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name)) if name in names:
                 yield node.lineno
@@ -103,7 +110,7 @@ def calls(tree: ast.AST, *names: str) -> Iterator[int]:
 def standard_streams(tree: ast.AST) -> Iterator[int]:
     """Yield the lines that use sys.stdin, sys.stdout or sys.stderr."""
     streams = {"stdin", "stdout", "stderr", "__stdin__", "__stdout__", "__stderr__"}
-    for node in ast.walk(tree):
+    for node in nodes_of(tree):
         match node:
             case ast.Attribute(value=ast.Name(id="sys"), attr=name) if name in streams:
                 yield node.lineno
@@ -188,6 +195,7 @@ def sources() -> dict[str, ast.AST]:
     }
 
 
+@pytest.mark.xdist_group("sources")
 @pytest.mark.parametrize("rule", RULES)
 def test_source_files_follow_each_architecture_rule(
     rule: Callable[[str, ast.AST], Iterator[str]],
@@ -195,6 +203,7 @@ def test_source_files_follow_each_architecture_rule(
     assert [violation for file, tree in sources().items() for violation in rule(file, tree)] == []
 
 
+@pytest.mark.xdist_group("sources")
 def test_there_are_no_import_cycles() -> None:
     """Imports that are only for type checking count too."""
     graph = nx.DiGraph()
@@ -207,6 +216,7 @@ def test_there_are_no_import_cycles() -> None:
 
 
 @pytest.mark.parametrize("library", IMPORTED_IN)
+@pytest.mark.xdist_group("sources")
 def test_third_party_library_is_imported_only_by_its_designated_packages(library: str) -> None:
     importers = [
         file

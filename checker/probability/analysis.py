@@ -137,7 +137,7 @@ class Analysis:
         limits = []
         if options.max_states is not None or options.max_memory is None:
             states = options.max_states or DEFAULT_MAX_STATES
-            limits.append((states, f"the limit of {states:,} states"))
+            limits.append((states, f"the limit of {states:,} states found"))
         if options.max_memory is not None:
             size = STATE_BYTES + GRAPH_BYTES + 2 * SLOT_BYTES * len(model.layout.slots)
             limits.append((options.max_memory // size, "the memory limit"))

@@ -9,9 +9,11 @@ for the others, and `learn` lists the reasons.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from random import Random
 from typing import TYPE_CHECKING, Any, NoReturn
+from warnings import catch_warnings
 
 from roamcheck.checker.audit.lockstep import SEED, Claims, Lockstep
 from roamcheck.checker.audit.network_lockstep import NetworkLockstep
@@ -131,7 +133,7 @@ class NetworkBuilder(ModelBuilder):
         If `use` raises RebuildModel, the model is compiled again and `use` is repeated. Other
         exceptions from the user's code become a ModelError.
         """
-        with self.system.imports():
+        with self.system.imports(), self.without_resource_warnings():
             if self.lowering is not None:  # the caller may have changed globals since the last use
                 self.lowering.nodes.guards.rebase()
             if self.model is None:
@@ -163,6 +165,15 @@ class NetworkBuilder(ModelBuilder):
                 self.reactions = {}
                 if self.recorder is not None:
                     self.recorder.stop_monitoring()
+
+    def without_resource_warnings(self) -> AbstractContextManager[object]:
+        """Silence the streams that programs leave unclosed, which any collection may find.
+
+        Each copy of a program would warn again, and fail a test that runs with `-W error`.
+        """
+        if not self.system.network.has_programs():
+            return nullcontext()
+        return catch_warnings(action="ignore", category=ResourceWarning)
 
     def raise_all_refusals(self) -> None:
         """If a program was refused, raise a ModelError that also lists its other obstacles."""

@@ -2,12 +2,15 @@
 
 import gc
 import warnings
+from pathlib import Path
 
 import pytest
 
+from roamcheck import check
 from roamcheck.nodes.programs.discarded import COPIES, unobserved
 from support.one_program import OneProgram
 
+EXAMPLES = Path(__file__).parents[3] / "examples"
 CLEANS_UP = """
 loop = asyncio.get_running_loop()
 try:
@@ -32,6 +35,14 @@ def test_no_coroutine_of_a_copy_is_reported_as_never_awaited(body, is_full, tmp_
         COPIES.collect(is_full)
         gc.collect()
     assert [str(each.message) for each in caught] == []
+
+
+@pytest.mark.integration
+def test_unclosed_streams_do_not_warn():
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        check(EXAMPLES / "programs" / "redis_reply.py", max_states=150)
+        COPIES.collect()
+    assert [str(each.message) for each in caught if each.category is ResourceWarning] == []
 
 
 def test_an_interrupt_during_a_finalizer_is_not_lost():

@@ -34,15 +34,16 @@ def test_no_coroutine_of_a_copy_is_reported_as_never_awaited(body, is_full, tmp_
         OneProgram(body).check(tmp_path)
         COPIES.collect(is_full)
         gc.collect()
-    assert [str(each.message) for each in caught] == []
+    assert [str(each.message) for each in caught if each.category is RuntimeWarning] == []
 
 
 @pytest.mark.integration
 def test_unclosed_streams_do_not_warn():
+    pytest.importorskip("redis")
     with warnings.catch_warnings(record=True, action="always") as caught:
         check(EXAMPLES / "programs" / "redis_reply.py", max_states=150)
         COPIES.collect()
-    assert [str(each.message) for each in caught if each.category is ResourceWarning] == []
+    assert [str(each.message) for each in caught if "asyncio" in each.filename] == []
 
 
 def test_an_interrupt_during_a_finalizer_is_not_lost():

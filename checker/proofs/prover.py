@@ -76,7 +76,7 @@ class Proof:
     label: str  # of the readings
     property: str
     verdict: str
-    reason: str = ""  # why the property is not applicable, or the proof is incomplete
+    reason: str = ""  # why the property is not applicable, or what the proof leaves out
     unproved_assumptions: tuple[str, ...] = ()
     paths: int = 0
     reactions: Mapping[str, int] = field(default_factory=dict)
@@ -344,10 +344,10 @@ def record_unbounded(proof: Proof, unbounded: UnboundedProof) -> None:
         proof.reason = ""
         proof.reached = unbounded.reached
     elif unbounded.obstacle is None:
+        caveats = [*unbounded.caveats()]
         if proof.verdict == UNKNOWN:
-            proof.reason = f"only for subscribers that all brokers know: {proof.reason}"
-        else:
-            proof.reason = unbounded.theorem.caveat
+            caveats.insert(0, f"only for subscribers that all brokers know: {proof.reason}")
+        proof.reason = "; ".join(caveats)
         proof.verdict = PROVED
     elif proof.verdict == PROVED:
         proof.reason = f"only for up to five brokers: {unbounded.obstacle}"

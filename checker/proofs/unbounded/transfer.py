@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
 from roamcheck.checker.proofs.witness import NoWitness, Witness, find_witnesses
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.variants.variant import Variant
+from roamcheck.checker.text import plural
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.readings import NAMED_SETS, REPAIRED, Readings
 
@@ -30,6 +31,16 @@ class UnboundedProof:
     obligations: int = 0  # those that Z3 discharged, including the shared induction
     obstacle: str | None = "not started"  # why the theorem may not be reported
     reached: Witness | NoWitness | None = None  # None if no violation was looked for
+    is_modified: bool = False  # whether the handlers or their readings differ from the bundled ones
+
+    def caveats(self) -> Iterator[str]:
+        """Yield what a verdict of `proved` does not cover."""
+        if self.theorem.caveat:
+            yield self.theorem.caveat
+        # A change may act only on large inputs, and then no small scenario notices it.
+        if self.is_modified:
+            brokers = plural(self.refinement.brokers, "broker")
+            yield f"the changed handlers are only checked, with up to {brokers}"
 
 
 def why_outside_assumptions(readings: Readings) -> str | None:
@@ -51,8 +62,12 @@ class Transfer:
     deadline: float | None
     observe: Callable[[str], None]
 
+    @property
+    def is_modified(self) -> bool:
+        return bool(self.variant or self.mutant or self.readings not in NAMED_SETS.values())
+
     def prove(self, name: str) -> UnboundedProof:
-        proof = UnboundedProof(THEOREMS[name])
+        proof = UnboundedProof(THEOREMS[name], is_modified=self.is_modified)
         proof.obstacle = why_outside_assumptions(self.readings)
         if proof.obstacle is not None:
             return proof
@@ -97,11 +112,10 @@ class Transfer:
         abstraction, such as for a new subscriber, must not be called proved.
         """
         mismatch = self.refinement.mismatch
-        is_modified = self.variant or self.mutant or self.readings not in NAMED_SETS.values()
         if THEOREMS[name].needs_termination and self.refinement.divergence is not None:
             mismatch = self.refinement.divergence
         elif mismatch is None:
-            return self.witnesses[name] if is_modified else None
+            return self.witnesses[name] if self.is_modified else None
         elif mismatch.kind not in (name, "exception"):
             return self.witnesses[name]
         violation = Violation(mismatch.problem, ())

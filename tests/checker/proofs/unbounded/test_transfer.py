@@ -67,6 +67,7 @@ def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monk
 def test_a_variant_that_behaves_like_the_original_gets_the_proof(tmp_path, search_only):
     code, record = prove("delivered", protocol=write_variant(tmp_path, "list(m.targets)"))
     assert (code, record["verdict"]) == (0, "proved")
+    assert record["why"].startswith("the changed handlers are only checked, with up to")
 
 
 def test_a_variant_that_singles_out_a_broker_gets_no_proof(tmp_path, search_only):

@@ -47,7 +47,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "speed-headlines": speed.headlines,
     "speed-table": speed.published_comparison,
     "speed-cases": speed.case_table,
-    "class-nodes": performance.class_node_table,
+    "pair": performance.pair_table,
     "sampling": performance.sampling_table,
     "distributed": performance.spark_engine_table,
     "sweep-overhead": performance.sweep_overhead_table,

@@ -5,27 +5,20 @@ from statistics import median
 from .tables import Record, code, load_results, table
 
 
-def class_node_table() -> str:
-    """Return the CPU time of each model with frozen nodes and with class nodes."""
-    result = load_results("class_nodes")
+def pair_table(name: str) -> str:
+    """Return the CPU times of two commands on each model, and how they were measured."""
+    result = load_results(name)
     rows = []
     for model in result["models"]:
         rounds = model["rounds"]
-        seconds = (
-            f"{median(times[kind] for times in rounds):.1f} s" for kind in ("frozen", "class")
-        )
-        ratio = median(times["class"] / times["frozen"] for times in rounds)
+        seconds = (f"{median(times):.1f} s" for times in zip(*rounds, strict=True))
+        ratio = median(second / first for first, second in rounds)
         rows.append([f"`{model['model']}`", f"{model['states']:,}", *seconds, f"{ratio:.2f}×"])
-    header = ["model", "states", "frozen nodes", "class nodes", "ratio"]
-    return f"{table(header, rows, 1)}\n\n{check_method(result, len(result['models'][0]['rounds']))}"
-
-
-def check_method(result: Record, rounds: int) -> str:
-    """Return the command, versions and machine of a benchmark that times `roamcheck check`."""
-    method = f"Medians of {rounds} alternating runs" if rounds > 1 else "One run each"
+    commands = " and ".join(code(f"roamcheck {each}" for each in result["commands"].values()))
     versions = ", ".join(f"{name} {version}" for name, version in result["versions"].items())
     return (
-        f"{method} of `roamcheck check MODEL {result['options']}`.\n"
+        f"{table(['MODEL', 'states', *result['commands'], 'ratio'], rows, 1)}\n\n"
+        f"CPU time, medians of {len(rounds)} alternating runs of {commands}.\n"
         f"{versions}; {result['processor']}, {result['cores']} cores, load average"
         f" {result['load_average']} at the start."
     )

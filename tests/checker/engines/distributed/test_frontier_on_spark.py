@@ -302,7 +302,9 @@ def wait_for_result(process: subprocess.Popen[str]) -> dict[str, Any]:
     out, error = process.communicate(timeout=300)
     assert process.returncode == 1, error
     result: dict[str, Any] = json.loads(out)
-    return {name: value for name, value in result.items() if name not in ("seconds", "engine")}
+    # Spark stores fingerprints, and leaves a scenario no memo tables to audit.
+    by_engine = ("seconds", "engine", "collision_bound", "audit")
+    return {name: value for name, value in result.items() if name not in by_engine}
 
 
 def wait_for_depth(depth: int, folder: Path, process: subprocess.Popen[str]) -> None:

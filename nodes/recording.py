@@ -141,15 +141,20 @@ ACTIVE = PerThread[Recorder]()
 MONITORED: WeakSet[Recorder] = WeakSet()  # several, if checks run in threads or within one another
 
 
-@cache
-def monitoring_tool() -> int | None:
-    """Return this process's identifier for `sys.monitoring`, or None if it cannot have one."""
+def claim_tool(name: str, **callbacks: Callable[..., object]) -> int | None:
+    """Return an identifier for `sys.monitoring` with these callbacks by event, if one is free."""
     for tool in UNRESERVED_TOOLS if MONITORING else ():
         if MONITORING.get_tool(tool) is None:
-            MONITORING.use_tool_id(tool, "roamcheck")
-            MONITORING.register_callback(tool, MONITORING.events.LINE, on_line)
+            MONITORING.use_tool_id(tool, name)
+            for event, callback in callbacks.items():
+                MONITORING.register_callback(tool, getattr(MONITORING.events, event), callback)
             return tool
     return None
+
+
+@cache
+def monitoring_tool() -> int | None:
+    return claim_tool("roamcheck", LINE=on_line)
 
 
 def on_line(code: CodeType, line: int) -> object:

@@ -22,7 +22,7 @@ from json import JSONDecodeError
 from types import CodeType, FrameType, TracebackType
 from typing import Any
 
-from roamcheck.nodes.recording import ACTIVE, MONITORING, UNRESERVED_TOOLS
+from roamcheck.nodes.recording import ACTIVE, MONITORING, claim_tool
 
 from .readings import INDIFFERENT, Elapsed, Instant, Source, Timestamp, module_of
 
@@ -72,7 +72,7 @@ def watch(clock: Source) -> None:
     WATCHED.clock = clock
     if MONITORING is None:
         WATCHED.step.enter_context(tracing(clock))
-    elif monitoring_tool() is None:
+    elif clock_tool() is None:
         clock.need_plainer()
 
 
@@ -117,22 +117,18 @@ def may_call_type(code: CodeType) -> bool:
 
 
 @cache
-def monitoring_tool() -> int | None:
-    for tool in UNRESERVED_TOOLS if MONITORING else ():
-        if MONITORING.get_tool(tool) is None:
-            MONITORING.use_tool_id(tool, "roamcheck clock")
-            MONITORING.register_callback(tool, MONITORING.events.CALL, on_call)
-            MONITORING.register_callback(tool, MONITORING.events.RAISE, on_raise)
-            # This stays on, since each change makes Python discard its specialized bytecode.
-            MONITORING.set_events(tool, MONITORING.events.RAISE)
-            return tool
-    return None
+def clock_tool() -> int | None:
+    tool = claim_tool("roamcheck clock", CALL=on_call, RAISE=on_raise)
+    if tool is not None:
+        # This stays on, since each change makes Python discard its specialized bytecode.
+        MONITORING.set_events(tool, MONITORING.events.RAISE)
+    return tool
 
 
 def prepare(frame: FrameType) -> None:
     """Ask for the calls of a frame's code, before it first runs."""
     is_suspect = may_call_type(frame.f_code) and not module_of(frame).startswith(INDIFFERENT)
-    if is_suspect and (tool := monitoring_tool()) is not None:
+    if is_suspect and (tool := clock_tool()) is not None:
         MONITORING.set_local_events(tool, frame.f_code, MONITORING.events.CALL)
 
 

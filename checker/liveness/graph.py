@@ -62,13 +62,9 @@ class Adjacency:
 
 
 def cyclic_sccs(
-    states: Iterable[int],
-    successors: Callable[[int], Sequence[int]],
-    completed: list[list[int]] | None = None,
+    states: Iterable[int], successors: Callable[[int], Sequence[int]]
 ) -> list[frozenset[int]]:
     """Return the SCCs that contain a cycle, ordered by their least states.
-
-    `completed` receives all SCCs, also those without a cycle, each after those that it leads to.
 
     This is Tarjan's algorithm without recursion; importing networkx would take longer than most
     checks do.
@@ -103,8 +99,6 @@ def cyclic_sccs(
                 # `state` is the root of an SCC. Alone, it is cyclic only if it has a self-loop.
                 if len(stack) > position + 1 or state in targets:
                     sccs.append(frozenset(stack[position:]))
-                if completed is not None:
-                    completed.append(stack[position:])
                 while len(stack) > position:
                     low[stack.pop()] = done
     return sorted(sccs, key=min)

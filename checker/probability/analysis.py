@@ -28,7 +28,7 @@ from roamcheck.nodes.errors import UsageError
 
 from .coins import keys_of, validate_loss
 from .deferrals import refuse_observable_deferrals
-from .display import PRECISION
+from .interval import PRECISION
 from .rates import Loss
 from .result import NOTHING_KNOWN, ProbabilityResult
 from .search import LossSearch

@@ -10,7 +10,7 @@ from roamcheck.checker.engines.compiled.arrays import Mask
 from roamcheck.model.interface import Property
 
 from .graph import UNEXPLORED, LossGraph, Process
-from .mdp import Interval
+from .interval import Interval
 from .objectives import Objective, Objectives
 from .reachability import Reachability, SolveInterrupted
 from .result import PropertyProbability

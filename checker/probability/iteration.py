@@ -6,15 +6,14 @@ Every result is rounded outwards, so the bounds are sound at any moment.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import inf
-from typing import cast
 
 import numpy as np
 
-from roamcheck import native
 from roamcheck.checker.engines.compiled.arrays import I64, Integers, Mask
+from roamcheck.native.extension import iterate_intervals
 
-from .mdp import Interval, Mdp
+from .interval import Interval
+from .mdp import Mdp
 
 # native/kernels/probability.pxi has the same constants.
 ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, and of applying this
@@ -54,30 +53,26 @@ class Bounds:
     def iterate(self, first_scc: int, end_scc: int, patience: int) -> int:
         """Solve a range of SCCs. Return the first that converges too slowly, or else `end_scc`.
 
-        Too slowly means that `patience` sweeps do not halve its widest interval. With a patience of
-        0, each SCC gets one sweep.
+        Each value is an average of those of the SCC's exits. So it starts within their range, and
+        need not become more precise than they are. Too slowly means that `patience` sweeps do not
+        halve the widest interval. With a patience of 0, each SCC gets one sweep.
         """
-        if native.is_built():
-            from roamcheck.native.extension import iterate_intervals
-
-            return iterate_intervals(
-                self.mdp.first_choice,
-                self.mdp.delivered,
-                self.mdp.lost,
-                self.rate,
-                self.first_state,
-                self.is_entry,
-                self.lower,
-                self.upper,
-                self.maximize,
-                self.tolerance,
-                first_scc,
-                end_scc,
-                patience,
-                self.is_guess,
-            )
-        slow = (scc for scc in range(first_scc, end_scc) if not self._converges(scc, patience))
-        return next(slow, end_scc)
+        return iterate_intervals(
+            self.mdp.first_choice,
+            self.mdp.delivered,
+            self.mdp.lost,
+            self.rate,
+            self.first_state,
+            self.is_entry,
+            self.lower,
+            self.upper,
+            self.maximize,
+            self.tolerance,
+            first_scc,
+            end_scc,
+            patience,
+            self.is_guess,
+        )
 
     def is_precise(self, scc: int, relative_width: float) -> bool:
         states = self.states(scc)
@@ -95,58 +90,3 @@ class Bounds:
         choices = slice(self.mdp.first_choice[start], self.mdp.first_choice[stop])
         targets = np.concatenate([self.mdp.delivered[choices], self.mdp.lost[choices]])
         return np.unique(targets[targets < start])
-
-    # The rest is the twin of the kernel `iterate_intervals`.
-
-    def _converges(self, scc: int, patience: int) -> bool:
-        states = self.states(scc)
-        if len(states) == 1 or self.is_guess:
-            self._sweep(states)
-            return True
-        inside = slice(states.start, states.stop)
-        lower, upper = self.lower[inside], self.upper[inside]
-        exits = self.exits(scc)
-        low, high = self.lower[exits], self.upper[exits]
-        # Each value is an average of those of the exits, and no more precise than they are.
-        np.maximum(lower, low.min(), out=lower)
-        np.minimum(upper, high.max(), out=upper)
-        inherited = ((high - low - NEGLIGIBLE).clip(0) / high.clip(NEGLIGIBLE)).max()
-        wanted = min(inherited, WIDEST) + self.tolerance * len(states)
-        entries = np.flatnonzero(self.is_entry[inside])
-        before = inf
-        sweeps = 0
-        while True:
-            self._sweep(states)
-            widths = upper[entries] - lower[entries]
-            excess = (widths - wanted * upper[entries] - NEGLIGIBLE).max()
-            if excess <= 0 or patience == 0:
-                return True
-            if sweeps % patience == 0:
-                if excess > before / 2:
-                    return False
-                before = excess
-            sweeps += 1
-
-    def _sweep(self, states: range) -> None:
-        first, rate = self.mdp.first_choice.data, self.rate.data
-        delivered, lost = self.mdp.delivered.data, self.mdp.lost.data
-        lower = cast("memoryview[float]", self.lower.data)
-        upper = cast("memoryview[float]", self.upper.data)
-        best = max if self.maximize else min
-        for state in states:
-            lows, highs = [], []
-            for choice in range(first[state], first[state + 1]):
-                p, a, b = rate[choice], delivered[choice], lost[choice]
-                lows.append(_rounded_sum((1 - p) * lower[a], p * lower[b], -1))
-                highs.append(_rounded_sum((1 - p) * upper[a], p * upper[b], 1))
-            if self.is_guess:
-                lower[state] = best(lows)
-                upper[state] = best(highs)
-            else:
-                lower[state] = max(best(lows), lower[state])
-                upper[state] = min(best(highs), upper[state])
-
-
-def _rounded_sum(x: float, y: float, direction: int) -> float:
-    """Return x + y, moved in `direction` by more than its own rounding error and theirs."""
-    return x + y + direction * (ROUNDING * (abs(x) + abs(y)) + UNDERFLOW)

@@ -4,23 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck import native
 from roamcheck.checker.engines.compiled.arrays import I64, Integers, Mask
-from roamcheck.checker.liveness.graph import cyclic_sccs
+from roamcheck.native.extension import attract, find_components
 
 # A search for a closed set gives up after so many states, and is retried with the next limit.
 SEARCH_LIMITS = (1, 8, 64, 512, 4096)
-
-
-class Interval(NamedTuple):
-    """Bounds on a probability."""
-
-    lower: float
-    upper: float
 
 
 @dataclass(frozen=True)
@@ -71,17 +62,7 @@ def sccs(mdp: Mdp) -> tuple[I64, I64]:
     targets = np.column_stack([mdp.delivered, mdp.lost]).astype(np.int32).ravel()
     label = np.full(mdp.states, -1, np.int64)
     rank = offsets.copy()
-    if native.is_built():
-        from roamcheck.native.extension import find_components
-
-        find_components(offsets, rank, targets, label, np.zeros((4, mdp.states), np.int32))
-    else:
-        first, successors = offsets.tolist(), targets.tolist()
-        completed: list[list[int]] = []
-        cyclic_sccs(range(mdp.states), lambda s: successors[first[s] : first[s + 1]], completed)
-        order = [state for scc in completed for state in reversed(scc)]
-        label[order] = np.repeat(np.arange(len(completed)), [len(scc) for scc in completed])
-        rank[order] = np.arange(mdp.states)
+    find_components(offsets, rank, targets, label, np.zeros((4, mdp.states), np.int32))
     return label, rank[:-1]
 
 
@@ -93,23 +74,8 @@ def attractor(mdp: Mdp, goal: Mask, *, by_every_choice: bool) -> Mask:
     first, entering = _entering(mdp)
     is_counted = np.zeros(len(mdp.source), bool)
     found = np.flatnonzero(goal)
-    if native.is_built():
-        from roamcheck.native.extension import attract
-
-        stack = np.resize(found, mdp.states)  # with room for every state
-        attract(first, entering, mdp.source, needed, is_counted, stack, len(found))
-        return needed <= 0
-
-    # Memory views give faster access to single items than arrays do.
-    source, missing, counted = mdp.source.data, needed.data, is_counted.data
-    queue = found.tolist()
-    for state in queue:
-        for choice in entering.data[first[state] : first[state + 1]]:
-            if not counted[choice]:
-                counted[choice] = True
-                missing[source[choice]] -= 1
-                if missing[source[choice]] == 0:
-                    queue.append(source[choice])
+    stack = np.resize(found, mdp.states)  # with room for every state
+    attract(first, entering, mdp.source, needed, is_counted, stack, len(found))
     return needed <= 0
 
 

@@ -19,8 +19,9 @@ import numpy as np
 from roamcheck.checker.engines.compiled.arrays import Mask
 
 from .bisection import bisect_scc
+from .interval import Interval
 from .iteration import WIDEST, Bounds
-from .mdp import Interval, Mdp, attractor, end_components, sccs
+from .mdp import Mdp, attractor, end_components, sccs
 from .policy_iteration import solve_scc
 
 # The first states of a reduced MDP. The first two have no choices.

@@ -16,8 +16,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.nodes.errors import UsageError
 
-from .display import format_interval, is_tight
-from .mdp import Interval
+from .interval import Interval, format_interval, is_tight
 from .rates import Loss, format_rate, format_rates, rates_by_label
 
 JSON_FORMAT = "roamcheck-probability/1"

@@ -8,8 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from roamcheck import UsageError, probability
-from roamcheck.checker.probability.display import format_interval
-from roamcheck.checker.probability.mdp import Interval
+from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.probability.rates import parse_losses
 from support.commands import roamcheck
 

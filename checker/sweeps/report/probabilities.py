@@ -6,8 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from roamcheck.checker.probability.display import format_interval
-from roamcheck.checker.probability.mdp import Interval
+from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.text import plural
 

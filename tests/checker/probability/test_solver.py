@@ -8,19 +8,12 @@ import networkx as nx
 import numpy as np
 import pytest
 
-from roamcheck import native
 from roamcheck.checker.probability import mdp as graphs
 from roamcheck.checker.probability import reachability as solver
 from roamcheck.checker.probability.mdp import Mdp, end_components
 from roamcheck.checker.probability.reachability import Reachability, SolveInterrupted
 
 GOAL, TRAP, START = range(3)
-
-
-@pytest.fixture(params=["native", "python"])
-def either_twin(request, monkeypatch):
-    if request.param == "python":
-        monkeypatch.setattr(native, "is_built", lambda: False)
 
 
 def build(rows):
@@ -78,7 +71,7 @@ def assert_solves(problem, rates, hit, width=1e-9):
 
 
 @pytest.mark.parametrize("rates", [(0.5, 0.1), (1e-9, 3e-9), (0.999999, 1e-30), (1e-200, 0.01)])
-def test_random_mdps_agree_with_exact_fractions(rates, either_twin):
+def test_random_mdps_agree_with_exact_fractions(rates):
     rng = random.Random(str(rates))
     inexact = 0
     while inexact < 5:
@@ -88,7 +81,7 @@ def test_random_mdps_agree_with_exact_fractions(rates, either_twin):
         inexact += 0 < hit < 1
 
 
-def test_end_components_are_the_maximal_sets_that_can_be_toured(either_twin):
+def test_end_components_are_the_maximal_sets_that_can_be_toured():
     rng = random.Random(1)
     for _ in range(60):
         mdp = build(random_rows(rng, 7))
@@ -113,7 +106,7 @@ def test_end_components_are_the_maximal_sets_that_can_be_toured(either_twin):
 
 @pytest.mark.parametrize("rates", [(1e-3, 0.5), (1e-9, 3e-9), (0.999999, 1e-30)])
 @pytest.mark.integration
-def test_bisection_alone_is_sound(rates, either_twin, monkeypatch):
+def test_bisection_alone_is_sound(rates, monkeypatch):
     monkeypatch.setattr(solver, "solve_scc", lambda *_: False)
     monkeypatch.setattr(solver, "PATIENCE", 1)
     monkeypatch.setattr(solver, "LAST_PATIENCE", 10)
@@ -196,7 +189,7 @@ def test_a_stiff_scc_that_is_too_dense_to_eliminate_is_bisected(monkeypatch):
 
 
 @pytest.mark.parametrize("losses", [3, 40])
-def test_a_tiny_probability_is_precise_or_at_least_not_zero(losses, either_twin):
+def test_a_tiny_probability_is_precise_or_at_least_not_zero(losses):
     rows = [[], [], *([(TRAP, START + i + 1, 0)] for i in range(losses - 1)), [(TRAP, GOAL, 0)]]
     assert_solves(reachability(rows), [1e-10], Fraction(1e-10) ** losses)
 

@@ -1,11 +1,15 @@
-"""Probabilities as text, with six significant digits."""
+"""Bounds on a probability, and their text with six significant digits."""
 
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context, Decimal
-
-from .mdp import Interval
+from typing import NamedTuple
 
 DIGITS = 6
 PRECISION = 1e-6  # the relative width of an interval that gives six significant digits
+
+
+class Interval(NamedTuple):
+    lower: float
+    upper: float
 
 
 def is_tight(bounds: Interval) -> bool:

@@ -146,7 +146,8 @@ class ScenarioSystem(System):
         world = system.new_world()
         for key in keys or ():
             if unknown := {*([key] if isinstance(key, str) else key)} - world.nodes.keys():
-                raise UsageError(f"loss: the scenario has no node {min(unknown)!r}")
+                nodes = ", ".join(world.nodes)
+                raise UsageError(f"loss: there is no node {min(unknown)!r}, only {nodes}")
             if not any(key in (channel, *channel) for channel in world.channels):
                 reason = "it is never linked, or only by instant client links"
                 raise UsageError(f"loss: {key!r} covers no channel: {reason}")

@@ -28,6 +28,7 @@ class FaultBudget:
         self.name = name
         value = getattr(net, name)
         self.is_keyed = isinstance(value, Mapping)
+        self.is_random = is_random(value)
         # A plain number has the empty key, which covers every place.
         limits: dict[Names, float] = {}
         for key, limit in value.items() if self.is_keyed else [((), value)]:
@@ -38,10 +39,6 @@ class FaultBudget:
 
     def __bool__(self) -> bool:
         return any(self.limits.values())
-
-    @property
-    def is_random(self) -> bool:
-        return any(isinstance(limit, RandomLosses) for limit in self.counters)
 
     def key(self, names: str | Iterable[str]) -> Names:
         """Return a key in normal form. Only a channel has a direction; links and groups do not."""
@@ -99,10 +96,20 @@ class FaultBudget:
         return f"the link {key[0]}→{key[1]}"
 
 
+def is_random(budget: object) -> bool:
+    limits = budget.values() if isinstance(budget, Mapping) else [budget]
+    return any(isinstance(limit, RandomLosses) for limit in limits)
+
+
+def keyword_of(net: Network, name: str) -> str:
+    """Return the argument in which the user has written a budget's keys, for errors."""
+    return "loss" if is_random(getattr(net, name)) else name
+
+
 def depends_on_fairness(net: Network) -> bool:
     """Return whether a liveness property does, or the least probability of any violation."""
     has_liveness = bool(net.eventually_always or net.leads_to or net.terminates)
-    return has_liveness or FaultBudget(net, "losses").is_random
+    return has_liveness or is_random(net.losses)
 
 
 def charged(remaining: Any, accounts: Sequence[int]) -> float | Counters | None:

@@ -45,7 +45,7 @@ from roamcheck.nodes.values.identity import (
 from roamcheck.nodes.values.set_order import call_order_free
 from roamcheck.nodes.values.snapshot import is_snapshot, node_class, unpack
 
-from .budget import FaultBudget, NetworkBudget
+from .budget import FaultBudget, NetworkBudget, keyword_of
 from .channels import append_distinct, append_unordered
 from .dialling import enqueue
 from .execution import StepExecution
@@ -244,9 +244,10 @@ class NetworkLayout(NodeLayout):
                 obstacle = partial(self.fault_obstacle, budget.name, peers)
                 if not all(obstacle(u, v) for u, v in places):
                     continue
+                keyword = keyword_of(self.net, budget.name)
                 if len(key) == 1:
-                    raise ModelError(f"{budget.name}: {key[0]} has no link that can fail")
-                raise ModelError(f"{budget.name}[{key!r}]: {obstacle(*places[0])}")
+                    raise ModelError(f"{keyword}: {key[0]} has no link that can fail")
+                raise ModelError(f"{keyword}[{key!r}]: {obstacle(*places[0])}")
 
     def fault_obstacle(
         self, budget: str, peers: Mapping[str, Collection[str]], u: str, v: str

@@ -33,7 +33,7 @@ from roamcheck.nodes.outcomes import require_hashable
 from roamcheck.nodes.values.identity import attributes, mark_constant_node
 from roamcheck.nodes.values.snapshot import Snapshot
 
-from .budget import KEYED_BUDGETS, FaultBudget
+from .budget import KEYED_BUDGETS, FaultBudget, keyword_of
 from .durations import parse_duration
 from .guards import property_functions
 
@@ -265,7 +265,7 @@ def is_budget(value: object) -> bool:
 def fault_option_errors(net: Network, nodes: Collection[str]) -> Iterator[str]:
     """Yield an error for each invalid value or combination. May also raise ModelError."""
     for name in KEYED_BUDGETS:
-        yield from keyed_budget_errors(name, getattr(net, name), nodes)
+        yield from keyed_budget_errors(keyword_of(net, name), getattr(net, name), nodes)
     if not is_budget(net.partitions):
         yield f"partitions must be a non-negative integer or ALL, got {net.partitions!r}"
     if not is_budget(net.capacity) or not net.capacity:

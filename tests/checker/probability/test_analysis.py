@@ -576,8 +576,17 @@ def test_a_scenario_loses_events_unless_its_links_are_acknowledged():
 )
 def test_a_bad_loss_is_refused(loss):
     for system in (load(pipe()), migration()):
-        with pytest.raises(RoamcheckError, match="loss"):
+        with pytest.raises(RoamcheckError, match=r"\bloss: "):
             probability_of(system, [P, loss])
+
+
+@pytest.mark.parametrize(
+    ("key", "error"),
+    [("idle", "loss: idle has no link"), (("idle", "sink"), r"loss\[.*never linked")],
+)
+def test_an_error_about_a_key_names_the_argument_that_has_it(key, error):
+    with pytest.raises(RoamcheckError, match=error):
+        solve(Network({"sink": Sink(), "idle": Mute(())}, links=[]), {key: P})
 
 
 def test_tcp_is_refused_by_name():

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from numbers import Real
 
+from roamcheck.model.compiler.budget import key_label
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
 
-from .rates import Key, Loss
+from .rates import Key, Loss, rates_by_label
 
 NO_TOSS = -1
 # The action that loses a message, by the action that delivers it.
@@ -48,6 +49,7 @@ class Coins:
     """
 
     def __init__(self, model: Model, losses: Sequence[Loss]) -> None:
+        self.losses = losses
         losing = {*LOSING.values()}
         tosses: dict[tuple[str, Channel, str | None], int] = {}
         coins: dict[tuple[float, ...], int] = {(0.0,) * len(losses): 0}  # coin 0 never loses
@@ -68,9 +70,23 @@ class Coins:
                 self.coin[index] = coins.setdefault(rates, len(coins))
                 key = action, channel, arguments.get("which")
                 self.toss[index] = tosses.setdefault(key, len(tosses))
+        self.channels = [channel for _, channel, _ in tosses]  # by toss
         delivering: dict[int, set[int]] = {toss: set() for toss in self.toss}
         for index, toss in enumerate(self.toss):
             if toss != NO_TOSS and not self.is_loss[index]:
                 delivering[toss].add(index)
         self.deliveries = [delivering[toss] for toss in self.toss]  # those with the step's toss
         self.rates = [*zip(*coins, strict=True)]  # for each of `losses`, the rate of each coin
+
+    def idle_rates(self, tossed: Iterable[int]) -> Iterator[str]:
+        """Yield a warning for rates that have no effect if only these steps toss a coin."""
+        channels = {self.channels[self.toss[step]] for step in tossed}
+        if not channels:
+            if any(any(rates_by_label(loss).values()) for loss in self.losses):
+                yield "no message could be lost"
+            return
+        covered = channels.union(*channels)
+        for key in keys_of(self.losses):
+            has_rate = any(isinstance(loss, Mapping) and loss.get(key) for loss in self.losses)
+            if has_rate and key not in covered:
+                yield f"no message of {key_label('losses', key)} could be lost"

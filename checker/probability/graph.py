@@ -117,8 +117,8 @@ class LossGraph:
 
     def warnings(self, properties: Iterable[Property]) -> Iterator[str]:
         """Yield the reasons why a complete search may say less than it seems to."""
-        if any(map(any, self.search.coins.rates)) and not self.process.mdp.coin.any():
-            yield Caveat("no message could be lost")
+        tossed = self.step[self.process.edge[self.process.mdp.coin != 0]]
+        yield from map(Caveat, self.search.coins.idle_rates(distinct(tossed).tolist()))
         for prop in properties:
             if prop.kind is PropertyKind.QUIESCENT and not self.quiescent.any():
                 yield Caveat(f"{prop.name} was never evaluated: no state is quiescent")

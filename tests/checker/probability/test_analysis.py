@@ -332,6 +332,14 @@ def test_synchronous_links_lose_nothing():
     assert result.warnings == ("no message could be lost",)
 
 
+def test_a_rate_without_effect_gets_a_warning():
+    alone = Network({"sink": Sink()}, when_quiescent=[gets_one])
+    assert solve(alone).warnings == ("no message could be lost",)
+    assert not solve(alone, 0).warnings
+    loss = {"source": P, ("sink", "sink"): P, ("sink", "source"): 0}
+    assert solve(pipe(), loss).warnings == ("no message of sink→sink could be lost",)
+
+
 def test_the_scheduler_picks_the_initial_state():
     starts = [{"source": Source(sent), "sink": Sink()} for sent in ((1,), (1, 1))]
     assert extremes(Network(starts, when_quiescent=[gets_one]), gets_one) == approx((P * P, P))

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.live.executor import Executor, Unrepeatable
 from roamcheck.checker.live.structure import Comparison, Difference
 from roamcheck.checker.verdicts.failures import summarize
@@ -100,6 +101,7 @@ class Lockstep:
         self.remaining = budget
         try:
             while self.remaining > 0:
+                check_interrupt()
                 with suppress(Inconclusive, Unrepeatable, RebuildModel):
                     self.execute(max_length)
         except Disagrees as disagrees:

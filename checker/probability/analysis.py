@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, fields, replace
 from time import monotonic
 from typing import TYPE_CHECKING
@@ -15,13 +16,15 @@ from roamcheck.checker.engines.auto import SLOT_BYTES, STATE_BYTES
 from roamcheck.checker.engines.collector import gc_disabled
 from roamcheck.checker.engines.dispatch import Observer
 from roamcheck.checker.engines.memoized.resumption import adopt
+from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
 from roamcheck.checker.engines.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.system import ModelBuilder, System
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.unreached import Caveat
-from roamcheck.checker.verdicts.verdict import Holds, NotApplicable
+from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
@@ -29,8 +32,8 @@ from roamcheck.nodes.errors import UsageError
 from .coins import keys_of, validate_loss
 from .deferrals import refuse_observable_deferrals
 from .interval import PRECISION
-from .rates import Loss
-from .result import NOTHING_KNOWN, ProbabilityResult
+from .rates import Loss, format_loss
+from .result import NOTHING_KNOWN, ProbabilityResult, PropertyProbability
 from .search import LossSearch
 
 if TYPE_CHECKING:
@@ -43,8 +46,8 @@ GRAPH_BYTES = 800  # of a state's edges, and of the solver's arrays
 FIRST_TEST_WORK = 150_000
 FIRST_TEST_LAYERS = 32
 # A probability of 0 never gets a significant digit. So from each number of states on, the search
-# also ends if the unexplored part is less likely than this.
-NEGLIGIBLE = {0: 1e-300, 50_000: 1e-30, 500_000: 1e-12}
+# also ends if the unexplored part is less likely than this. The solver's own floor is 1e-280.
+NEGLIGIBLE = {0: 1e-250, 50_000: 1e-30, 500_000: 1e-12}
 SETTLED = "further losses are too unlikely to matter"
 NO_GOALS = "a goal is about some execution, not about each one"
 
@@ -65,7 +68,18 @@ def probability_of(
     builder = system.with_random_losses(keys if is_keyed else None).builder()
     builder.merge_dict_orders(True)
     builder.allow_symmetry("it would merge executions that differ in fairness")
-    return builder.with_layout(Analysis(builder, losses, options, progress, monotonic()).attempt)
+    analysis = Analysis(builder, losses, options, progress, monotonic())
+    results = []
+    try:
+        # Bounds are sound only once the model is built and its deferred checks have passed. So
+        # Ctrl-C waits for the search, the solver or the audit to ask for it.
+        with defer_interrupts():
+            results = builder.with_layout(analysis.attempt)
+    except KeyboardInterrupt:
+        if not results:
+            raise
+        return [replace(each, stats=replace(each.stats, interrupted=True)) for each in results]
+    return results
 
 
 def validate(losses: Sequence[Loss], options: EngineOptions) -> None:
@@ -158,34 +172,34 @@ class Run:
         self.properties.setdefault(
             NO_EXCEPTION, Property(NO_EXCEPTION, PropertyKind.EVERY_STATE, ())
         )
-        # For each loss, by property. Every entry is sound at all times, so Ctrl-C can come at any.
+        # For each loss, by property. Every entry is sound at all times, for a second Ctrl-C.
         self.table = [dict.fromkeys(self.properties, NOTHING_KNOWN) for _ in analysis.losses]
         self.estimates: Estimates | None = None
         self.deferrals: list[tuple[Channel, list[int]]] = []  # of the latest `estimates`
+        self.task = ""  # what the solver is working on
         self.stopped: str | None = None
         self.audit: Audit | None = None
 
     def finish(self) -> None:
-        """Search, solve and audit. After an interrupt, only what is left of solving is done."""
-        try:
+        """Search, solve and audit. After an interrupt, only solving is done."""
+        with self.may_stop():
+            self.explore()
+        with self.may_stop():
+            self.solve()
             if not self.analysis.interrupted:
-                self.explore()
+                self.run_audit()
+        # Only now is it known whether a property reads the messages in flight.
+        refuse_observable_deferrals(self.search, self.layout, self.deferrals)
+
+    @contextmanager
+    def may_stop(self) -> Iterator[None]:
+        try:
+            yield
         except KeyboardInterrupt:
             self.analysis.interrupted = True
         except MemoryError:
             self.search.ids.clear()  # free memory for the solver
             self.stopped = OUT_OF_MEMORY
-        try:
-            if self.stopped != SETTLED:
-                self.solve()
-            if not self.analysis.interrupted:
-                self.run_audit()
-        except KeyboardInterrupt:
-            self.analysis.interrupted = True
-        except MemoryError:
-            self.stopped = OUT_OF_MEMORY
-        # Only now is it known whether a property reads the messages in flight.
-        refuse_observable_deferrals(self.search, self.layout, self.deferrals)
 
     def explore(self) -> None:
         """Search to the end, to a limit, or until further states cannot change the digits."""
@@ -194,7 +208,7 @@ class Run:
         due_work = FIRST_TEST_WORK
         due_layer = FIRST_TEST_LAYERS
         widest = 0
-        while not search.is_complete:
+        while not search.is_complete and not self.analysis.interrupted:
             if len(search.states) > limit:
                 self.stopped = limit_name
                 return
@@ -211,41 +225,76 @@ class Run:
                     return
                 due_work = max(due_work, 3 * work)
                 due_layer = max(due_layer, 2 * search.layer)
-        if search.is_too_deep:
+        if search.is_complete and search.is_too_deep:
             self.stopped = f"the limit of depth {search.depth_limit}"
 
-    def new_estimates(self) -> Estimates:
+    def current_estimates(self) -> Estimates:
+        """Return the solver of the states that have been expanded so far."""
         from .estimates import Estimates  # it needs the extension
         from .graph import LossGraph
 
-        self.estimates = None  # free the previous one first
-        graph = LossGraph(self.search)
-        self.deferrals = [*graph.deferrals()]
-        refuse_observable_deferrals(self.search, self.layout, self.deferrals)
-        self.estimates = Estimates(graph)
+        if self.estimates is None or self.estimates.graph.count < len(self.search.expanded):
+            self.estimates = None  # free the previous one first
+            self.report("analysing the graph")
+            graph = LossGraph(self.search)
+            self.deferrals = [*graph.deferrals()]
+            refuse_observable_deferrals(self.search, self.layout, self.deferrals)
+            self.estimates = Estimates(graph, self.poll)
         return self.estimates
 
+    def report(self, task: str) -> None:
+        self.task = task
+        if self.analysis.progress is None:
+            return
+        search = self.search
+        snapshot = Progress(
+            states=len(search.states),
+            transitions=sum(search.fired),
+            frontier=len(search.states) - len(search.expanded),
+            depth=search.depth(len(search.states) - 1),
+            seconds=monotonic() - self.analysis.began,
+            task=task,
+        )
+        # A callback that has ended the search would raise again.
+        with suppress(KeyboardInterrupt) if self.analysis.interrupted else nullcontext():
+            self.analysis.progress(snapshot)
+
+    def poll(self) -> None:
+        """Report that the solver is working. Raises KeyboardInterrupt."""
+        if not self.analysis.interrupted:  # a Ctrl-C that ends the search spares the solver
+            check_interrupt()
+        if monotonic() >= self.search.next_report:
+            self.search.next_report = monotonic() + PROGRESS_INTERVAL
+            self.report(self.task)
+
+    def enter(self, index: int, prop: Property) -> PropertyProbability:
+        """Solve a property at one of the losses, and enter the result in the table."""
+        estimates = self.current_estimates()
+        label = self.builder.system.label(prop.name)
+        self.report(f"solving {label} at loss {format_loss(self.analysis.losses[index])}")
+        found = estimates.probability(prop, self.search.coins.rates[index])
+        self.table[index][prop.name] = found
+        self.analysis.interrupted |= estimates.interrupted
+        return found
+
     def solve(self) -> None:
-        estimates = self.new_estimates()
-        for row, rates in zip(self.table, self.search.coins.rates, strict=True):
+        for index in range(len(self.table)):
             for prop in self.properties.values():
-                estimates.store(row, prop, rates)
+                self.enter(index, prop)
 
     def is_settled(self) -> bool:
         """Solve what has been explored, as long as its results look final."""
-        estimates = self.new_estimates()
+        estimates = self.current_estimates()
         states = len(self.search.expanded)
         negligible = max(value for least, value in NEGLIGIBLE.items() if states >= least)
-        for row, rates in zip(self.table, self.search.coins.rates, strict=True):
-            unexplored = estimates.unexplored(rates)
+        for index, rates in enumerate(self.search.coins.rates):
             for prop in self.listed():
-                found = estimates.store(row, prop, rates)
+                found = self.enter(index, prop)
                 for lower, upper in (found.min_bounds, found.max_bounds):
+                    harmless = max(negligible, PRECISION / 10 * (lower or upper))
                     # The gap that a constraint leaves is not closed by searching on.
-                    change = min(upper - lower, unexplored)
-                    if change > max(negligible, PRECISION / 10 * (lower or upper)):
+                    if upper - lower > harmless and estimates.unexplored(rates) > harmless:
                         return False
-            estimates.store(row, self.properties[NO_EXCEPTION], rates)
         return True
 
     def listed(self) -> list[Property]:

@@ -45,7 +45,9 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
 
         width = (upper - lower).sum()
         for _ in range(patience):
-            old_low, old_high = low.copy(), high.copy()
+            bounds.poll()
+            old_low = low.copy()
+            old_high = high.copy()
             guess.iterate(scc, scc + 1, 0)
             if has_risen := (low >= old_low).all():
                 np.maximum(lower, np.nextafter(low + low_shift, -np.inf), out=lower)

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from decimal import Decimal
 
+from .iteration import Poll
+
 # The transitions that an elimination may add, at about 250 bytes each: a fixed number, and a number
 # for each state.
 FILL = 1_000_000
@@ -24,11 +26,13 @@ class OutOfWork(Exception):
 class Budget:
     """How many more transitions may be computed. Counting, unlike timing, is repeatable."""
 
-    def __init__(self, work: int) -> None:
+    def __init__(self, work: int, poll: Poll) -> None:
         self.work = work
+        self.poll = poll
         self.price = 1  # of one transition
 
     def spend(self, transitions: int) -> None:
+        self.poll()
         self.work -= self.price * transitions
         if self.work < 0:
             raise OutOfWork

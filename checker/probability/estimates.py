@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
+from typing import TypeAlias
 
 import numpy as np
 
@@ -11,23 +12,27 @@ from roamcheck.model.interface import Property
 
 from .graph import UNEXPLORED, LossGraph, Process
 from .interval import Interval
+from .iteration import Poll
 from .objectives import Objective, Objectives
 from .reachability import Reachability, SolveInterrupted
 from .result import PropertyProbability
 
+Solve: TypeAlias = Callable[[Sequence[float], Poll], Interval]
 ZERO = Interval(0.0, 0.0)
 
 
 class Estimates:
     """Solves the objectives of one graph. Properties and rates share all work that they can."""
 
-    def __init__(self, graph: LossGraph) -> None:
+    def __init__(self, graph: LossGraph, observe: Poll) -> None:
         self.graph = graph
+        self.observe = observe
         # These two are by the coins that are certain, which decide the shape of the process.
         self.shapes: dict[Hashable, Objectives] = {}
         self.objectives: dict[tuple[Hashable, str], Objective] = {}
         # By the process and the sets of states. Many properties differ only in name.
         self.problems: dict[Hashable, Reachability] = {}
+        self.solved: dict[tuple[Solve, Sequence[float]], Interval] = {}
         self.interrupted = False
 
     def shape(self, rates: Sequence[float]) -> Hashable:
@@ -53,17 +58,20 @@ class Estimates:
             self.problems[key] = Reachability(process.mdp, process.initial, goal, allowed)
         return self.problems[key]
 
-    def bound(
-        self, solve: Callable[[Sequence[float]], Interval], rates: Sequence[float]
-    ) -> Interval:
-        """Call the solver. After Ctrl-C, keep what it knew, and solve nothing more."""
+    def bound(self, solve: Solve, rates: Sequence[float]) -> Interval:
+        """Call the solver. After Ctrl-C, keep what it knew, and do only what is quick."""
+        if (solve, rates) not in self.solved:
+            try:
+                self.solved[solve, rates] = solve(rates, self.poll)
+            except SolveInterrupted as interrupt:
+                self.interrupted = True
+                self.solved[solve, rates] = interrupt.interval
+        return self.solved[solve, rates]
+
+    def poll(self) -> None:
         if self.interrupted:
-            return Interval(0.0, 1.0)
-        try:
-            return solve(rates)
-        except SolveInterrupted as interrupt:
-            self.interrupted = True
-            return interrupt.interval
+            raise KeyboardInterrupt
+        self.observe()
 
     def greatest(self, process: Process, goal: Mask, rates: Sequence[float]) -> Interval:
         return self.bound(self.reach(process, goal).greatest_hit, rates) if goal.any() else ZERO
@@ -77,15 +85,6 @@ class Estimates:
         """Return whether a scenario's protocol can keep its remaining moves waiting forever."""
         shapes = self.shapes.values() if self.graph.model.is_scenario else ()
         return any(each.components_avoiding(each.spent).states.any() for each in shapes)
-
-    def store(
-        self, row: dict[str, PropertyProbability], prop: Property, rates: Sequence[float]
-    ) -> PropertyProbability:
-        """Enter a property's probability in `row`, and only then pass on a Ctrl-C."""
-        row[prop.name] = self.probability(prop, rates)
-        if self.interrupted:
-            raise KeyboardInterrupt
-        return row[prop.name]
 
     def probability(self, prop: Property, rates: Sequence[float]) -> PropertyProbability:
         objective = self.objective(prop, rates)

@@ -5,7 +5,8 @@ Every result is rounded outwards, so the bounds are sound at any moment.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import TypeAlias
 
 import numpy as np
 
@@ -14,6 +15,8 @@ from roamcheck.native.extension import iterate_intervals
 
 from .interval import Interval
 from .mdp import Mdp
+
+Poll: TypeAlias = Callable[[], None]  # called often in slow work; it may raise KeyboardInterrupt
 
 # native/kernels/probability.pxi has the same constants.
 ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, and of applying this
@@ -30,12 +33,19 @@ class Bounds:
     """
 
     def __init__(
-        self, mdp: Mdp, first_state: I64, is_entry: Mask, rates: Sequence[float], maximize: bool
+        self,
+        mdp: Mdp,
+        first_state: I64,
+        is_entry: Mask,
+        rates: Sequence[float],
+        maximize: bool,
+        poll: Poll,
     ) -> None:
         self.mdp = mdp
         self.first_state = first_state
         self.is_entry = is_entry
         self.maximize = maximize
+        self.poll = poll
         self.rate = np.zeros(len(mdp.coin))  # by choice
         is_tossed = mdp.delivered != mdp.lost
         self.rate[is_tossed] = used = np.asarray(rates, float)[mdp.coin[is_tossed]]

@@ -82,7 +82,7 @@ class _PolicyIteration:
         self.choices = [tuple(dict.fromkeys(choices[i:j])) for i, j in pairwise(ends)]
         self.policy = [choices[0] for choices in self.choices]
 
-        self.budget = Budget(WORK + WORK_PER_CHOICE * len(rate))
+        self.budget = Budget(WORK + WORK_PER_CHOICE * len(rate), bounds.poll)
         self.choice_count = len(rate)
         self.rates = set(rate.tolist())
         self.set_digits(FIRST_DIGITS)

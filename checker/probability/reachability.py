@@ -20,7 +20,7 @@ from roamcheck.checker.engines.compiled.arrays import Mask
 
 from .bisection import bisect_scc
 from .interval import Interval
-from .iteration import WIDEST, Bounds
+from .iteration import WIDEST, Bounds, Poll
 from .mdp import Mdp, attractor, end_components, sccs
 from .policy_iteration import solve_scc
 
@@ -89,19 +89,19 @@ class Reachability:
         for target in (mdp.delivered, mdp.lost):
             self._is_entry[target[scc[target] != scc[mdp.source]]] = True
 
-    def greatest_hit(self, rates: Sequence[float]) -> Interval:
+    def greatest_hit(self, rates: Sequence[float], poll: Poll) -> Interval:
         """Bound the greatest probability of reaching the goal. Only an exact 0 or 1 has width 0."""
-        return self._solve(rates, maximize=True)
+        return self._solve(rates, poll, maximize=True)
 
-    def least_miss(self, rates: Sequence[float]) -> Interval:
+    def least_miss(self, rates: Sequence[float], poll: Poll) -> Interval:
         """Bound 1 minus `greatest_hit`, with a relative precision of its own."""
-        return self._solve(rates, maximize=False)
+        return self._solve(rates, poll, maximize=False)
 
-    def _solve(self, rates: Sequence[float], *, maximize: bool) -> Interval:
+    def _solve(self, rates: Sequence[float], poll: Poll, *, maximize: bool) -> Interval:
         counted = HIT if maximize else MISS
         if self._initial in (MISS, HIT):
             return Interval(float(self._initial == counted), float(self._initial == counted))
-        bounds = Bounds(self._mdp, self._first_state, self._is_entry, rates, maximize)
+        bounds = Bounds(self._mdp, self._first_state, self._is_entry, rates, maximize, poll)
         bounds.lower[counted] = 1
         bounds.upper[MISS + HIT - counted] = 0
         scc = START  # MISS and HIT are SCCs of their own
@@ -110,6 +110,7 @@ class Reachability:
             while (scc := bounds.iterate(scc, end, PATIENCE)) < end:
                 _solve_slow_scc(bounds, scc)
                 scc += 1
+            poll()
         except KeyboardInterrupt:
             bounds.iterate(scc, end, 0)  # carries what is known to the initial state
             raise SolveInterrupted(bounds.interval(self._initial)) from None

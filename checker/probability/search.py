@@ -16,6 +16,7 @@ from roamcheck.checker.engines.dispatch import Observer
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import Case, Row, make_precondition
 from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
+from roamcheck.checker.interrupts import check_interrupt
 from roamcheck.checker.liveness.graph import PRUNED
 from roamcheck.checker.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Disabled, Model, fire
@@ -96,6 +97,7 @@ class LossSearch(MemoizedSearch):
             self.queued.update(queue)
             self.next_layer = {}
         while self.work <= max_work:
+            check_interrupt()
             if (now := monotonic()) >= self.next_report:
                 self.report_progress(len(self.expanded), now - self.began, observe)
                 self.next_report = monotonic() + PROGRESS_INTERVAL

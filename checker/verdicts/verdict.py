@@ -276,6 +276,7 @@ class Progress:
     answers: int = 0  # entries in the memo table
     expected: int | None = None  # estimated total states, extrapolated from the BFS levels
     compiled: int | None = None  # always None; callbacks written for 0.2.0 may read it
+    task: str | None = None  # what `probability` is doing while it is not searching
 
 
 class StepFailed(Exception):

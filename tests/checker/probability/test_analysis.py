@@ -1,6 +1,7 @@
 """Probabilities of small networks and scenarios, against values that are derived by hand."""
 
 import asyncio
+import signal
 from dataclasses import dataclass, replace
 from functools import partial
 from math import expm1, log1p
@@ -25,9 +26,11 @@ from roamcheck import (
 )
 from roamcheck.checker.audit.lockstep import Lockstep
 from roamcheck.checker.audit.report import Disagreement
+from roamcheck.checker.loading.network_builder import NetworkBuilder
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.probability import search
 from roamcheck.checker.probability.analysis import probability_of
+from roamcheck.checker.probability.graph import LossGraph
 from roamcheck.checker.probability.iteration import Bounds
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "retransmission.py"
@@ -504,6 +507,13 @@ def test_a_model_that_counts_its_retries_ends_by_itself():
     assert result[is_quick].max == approx(P**3)
 
 
+def test_a_probability_of_zero_ends_the_search_before_floats_underflow():
+    network = transfer(TimerSender(chunk=15, limit=0))
+    result = solve(network, {("sender", "receiver"): 1e-9}, max_states=1000)
+    assert "unlikely" in result.stats.stopped
+    assert result[never_gives_up].max < 1e-250
+
+
 @pytest.mark.parametrize("limit", [{"max_states": 9}, {"max_depth": 5}, {"max_memory": 9000}])
 def test_a_limit_leaves_bounds_and_is_named(limit):
     result = solve(transfer(TimerSender(chunk=14)), **limit)
@@ -535,18 +545,75 @@ def test_an_interrupt_leaves_bounds(monkeypatch):
     assert result[never_gives_up].min <= FAILURE <= result[never_gives_up].max < 0.1
 
 
-def test_an_interrupt_of_the_solver_keeps_its_bounds(monkeypatch):
-    iterate = Bounds.iterate
+@pytest.mark.parametrize(
+    ("owner", "method"),
+    [
+        (NetworkBuilder, "build"),
+        (LossGraph, "decision_process"),
+        (Bounds, "iterate"),
+        (Lockstep, "execute"),
+        (NetworkBuilder, "warnings"),
+        (NetworkBuilder, "verify"),
+        (NetworkBuilder, "discard_model"),
+    ],
+)
+def test_ctrl_c_at_any_time_gives_what_the_search_has_found(owner, method, monkeypatch):
+    original = getattr(owner, method)
 
-    def interrupt(bounds, first, end, patience):
-        if patience:
-            raise KeyboardInterrupt
-        return iterate(bounds, first, end, patience)
+    def press_ctrl_c_once(*arguments):
+        monkeypatch.setattr(owner, method, original)
+        signal.raise_signal(signal.SIGINT)
+        return original(*arguments)
 
-    monkeypatch.setattr(Bounds, "iterate", interrupt)
-    result = solve(transfer(TimerSender()), RATES)
+    monkeypatch.setattr(owner, method, press_ctrl_c_once)
+    result = solve(pipe(1, 1))
     assert result.stats.interrupted
-    assert FAILURE <= result[never_gives_up].max < 0.1
+    expected = (0, 1) if method == "build" else (P * P, P * P)
+    assert (result[gets_one].min, result[gets_one].max) == approx(expected)
+
+
+class Rally(Node):
+    """Serves until the return is lost, or two serves in a row are."""
+
+    missed = 0
+
+    def start(self):
+        self.send("receiver", "ball")
+
+    def receive(self, sender, message):
+        self.missed = 0
+        self.start()
+
+    def returned(self, peer, message):
+        self.missed += 1
+        if self.missed < 2:
+            self.start()
+
+
+def rally():
+    def keeps_the_ball(sender):
+        return sender.missed < 2
+
+    nodes = {"sender": Rally(), "receiver": Echo()}
+    return Network(nodes, return_lost=True, always=[keeps_the_ball])
+
+
+def test_a_slow_solver_reports_progress_and_can_be_interrupted(monkeypatch):
+    tasks = []
+
+    def interrupt_the_second_report(progress):
+        tasks.append(progress.task)
+        if progress.task is not None and tasks.count(progress.task) == 2:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(search, "PROGRESS_INTERVAL", 0)
+    loss = {("sender", "receiver"): 1e-4, ("receiver", "sender"): 1e-8}
+    assert extremes(rally(), "keeps_the_ball", loss) == approx((0.5, 0.5))
+    result = solve(rally(), loss, interrupt_the_second_report)
+    assert "solving keeps_the_ball at loss sender→receiver=0.0001, receiver→sender=1e-8" in tasks
+    assert result.stats.interrupted
+    found = result["keeps_the_ball"]
+    assert 0 < found.min < 0.5 < found.max < 1
 
 
 def test_nothing_is_known_if_the_audit_disagrees(monkeypatch):
@@ -593,8 +660,11 @@ def test_a_bad_loss_is_refused(loss):
     [("idle", "loss: idle has no link"), (("idle", "sink"), r"loss\[.*never linked")],
 )
 def test_an_error_about_a_key_names_the_argument_that_has_it(key, error):
+    class Idle(Node):
+        pass
+
     with pytest.raises(RoamcheckError, match=error):
-        solve(Network({"sink": Sink(), "idle": Mute(())}, links=[]), {key: P})
+        solve(Network({"sink": Sink(), "idle": Idle()}, links=[]), {key: P})
 
 
 def test_tcp_is_refused_by_name():

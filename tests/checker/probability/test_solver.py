@@ -16,6 +16,10 @@ from roamcheck.checker.probability.reachability import Reachability, SolveInterr
 GOAL, TRAP, START = range(3)
 
 
+def go_on():
+    """Poll without ever interrupting."""
+
+
 def build(rows):
     """`rows` lists each state's choices as (delivered, lost, coin)."""
     choices = [(state, *choice) for state, row in enumerate(rows) for choice in row]
@@ -63,8 +67,8 @@ def exact_hit(rows, rates):
 
 def assert_solves(problem, rates, hit, width=1e-9):
     for (lower, upper), exact in (
-        (problem.greatest_hit(rates), hit),
-        (problem.least_miss(rates), 1 - hit),
+        (problem.greatest_hit(rates, go_on), hit),
+        (problem.least_miss(rates, go_on), 1 - hit),
     ):
         assert 0 <= lower <= exact <= upper <= 1
         assert upper - lower <= (0 if exact in (0, 1) else width * upper + 1e-279)
@@ -205,13 +209,13 @@ def test_only_allowed_choices_count_and_the_goal_is_final():
 @pytest.mark.parametrize("rate", [0, 1, float("nan")])
 def test_a_rate_that_would_change_the_graph_is_refused(rate):
     with pytest.raises(ValueError, match="strictly between 0 and 1"):
-        reachability(racing_loop(2)).greatest_hit([rate])
+        reachability(racing_loop(2)).greatest_hit([rate], go_on)
 
 
 def test_running_out_of_work_leaves_a_wide_but_sound_interval(monkeypatch):
     monkeypatch.setattr("roamcheck.checker.probability.policy_iteration.WORK", -(10**9))
     monkeypatch.setattr(solver, "LAST_PATIENCE", 2)
-    lower, upper = reachability(walk(100)).greatest_hit([0.5])
+    lower, upper = reachability(walk(100)).greatest_hit([0.5], go_on)
     assert 0 < lower < 1 / 101 < 2 / 101 < upper < 1
 
 
@@ -222,7 +226,7 @@ def test_ctrl_c_leaves_what_is_known_so_far(monkeypatch):
     monkeypatch.setattr(solver, "solve_scc", interrupt)
     rows = [[], [], [(GOAL, 3, 1)], [(4, GOAL, 0)], [(3, TRAP, 0)]]
     with pytest.raises(SolveInterrupted) as caught:
-        reachability(rows).greatest_hit([1e-9, 0.1])
+        reachability(rows).greatest_hit([1e-9, 0.1], go_on)
     assert caught.value.interval == pytest.approx((0.9, 1))
 
 
@@ -231,5 +235,5 @@ def test_choices_that_no_longer_matter_need_no_more_digits(rates, monkeypatch):
     # High up in this walk, a policy could linger for 1e300 steps at no visible cost.
     monkeypatch.setattr("roamcheck.checker.probability.policy_iteration.MOST_DIGITS", 250)
     monkeypatch.setattr(solver, "LAST_PATIENCE", 1)
-    lower, upper = reachability(walk(2000, coins=(0, 1))).greatest_hit(rates)
+    lower, upper = reachability(walk(2000, coins=(0, 1))).greatest_hit(rates, go_on)
     assert (lower, upper) == pytest.approx((4 / 7, 4 / 7), rel=1e-9)

@@ -192,6 +192,30 @@ def test_a_stiff_scc_that_is_too_dense_to_eliminate_is_bisected(monkeypatch):
     assert_solves(reachability(rows), [1e-15, 0.5], 1 / (2 - Fraction(1e-15)), width=1e-7)
 
 
+def link_scores(links, limit):
+    """Links are probed in turn. A loss raises a link's score, and a delivery lowers it."""
+    positions = [*product(range(links), product(range(limit), repeat=links))]
+    ids = {position: state for state, position in enumerate(positions, START)}
+
+    def after(turn, scores, change):
+        scores = (*scores[:turn], max(0, scores[turn] + change), *scores[turn + 1 :])
+        return ids.get(((turn + 1) % links, scores), TRAP if turn else GOAL)
+
+    return [[], [], *([(after(*each, -1), after(*each, 1), 0)] for each in positions)]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("rate", [1e-3, 1e-9])
+def test_an_scc_whose_states_are_mostly_unlikely_is_bisected(rate, monkeypatch):
+    problem = reachability(link_scores(links=2, limit=20))
+    with monkeypatch.context() as patch:
+        patch.setattr(solver, "bisect_scc", lambda *_: None)
+        eliminated = problem.greatest_hit([rate], go_on)
+    monkeypatch.setattr(solver, "solve_scc", lambda *_: pytest.fail("bisection gave up"))
+    lower, upper = problem.greatest_hit([rate], go_on)
+    assert lower <= eliminated.upper <= upper <= lower * (1 + 1e-7)
+
+
 @pytest.mark.parametrize("losses", [3, 40])
 def test_a_tiny_probability_is_precise_or_at_least_not_zero(losses):
     rows = [[], [], *([(TRAP, START + i + 1, 0)] for i in range(losses - 1)), [(TRAP, GOAL, 0)]]

@@ -1,4 +1,4 @@
-"""On random small networks, `probability` agrees with an independent solver in exact fractions."""
+"""On small networks and scenarios, `probability` agrees with a solver in exact fractions."""
 
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -6,10 +6,10 @@ from functools import cache
 
 import pytest
 
-from roamcheck import ALL, Network, RoamcheckError, check, probability
+from roamcheck import ALL, Network, RoamcheckError, check, load, probability
 from support.oracle.explorer import TooLarge
 from support.oracle.generator import lossy_network, with_class_nodes
-from support.oracle.odds import Odds, explore_lossy
+from support.oracle.odds import LossyScenario, Odds, explore_lossy
 
 SEEDS = (2, 11, 12, 17, 41, 46)  # with cycles, choices, crashes, duplicates, time and keys
 MAX_STATES = 120
@@ -85,6 +85,35 @@ def test_many_random_networks_have_the_oracles_odds():
         except RoamcheckError as error:
             if "losing it while it waits" not in str(error):
                 raise
+
+
+REPAIR = {"protocol": "mft-pubsub-r"}
+ACKNOWLEDGED = {**REPAIR, "world": "ideal", "reading": {"acknowledged-links": "on"}}
+LIVELOCK = {"protocol": "simple-routing", "mutant": "rp16-1-l3-sub-to-sender"}
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("name", "options", "loss"),
+    [
+        ("overlap-queue", {}, 0.25),
+        ("link-lost-and-found", REPAIR, {"b1": 0.25, ("b2", "b1"): 0.5}),
+        ("loss-detected", {}, 1e-9),
+        ("publish-while-cut", {}, 1),
+        ("publish-while-cut", ACKNOWLEDGED, 0.25),
+        ("loss-silent-event", ACKNOWLEDGED, 1),
+        ("two-brokers-subscribe", LIVELOCK, 0.25),
+        ("two-brokers-subscribe", LIVELOCK, {"b1": 0}),
+    ],
+)
+def test_scenarios_have_the_oracles_odds(name, options, loss):
+    system = load(name, **options)
+    odds = system.with_random_losses(None).with_model(lambda m: LossyScenario(m, loss).odds())
+    result = probability(system, loss)
+    assert odds.keys() == result.properties.keys()
+    assert_sound(result, odds)
+    assert_tight(result, odds)
+    assert_sound(probability(system, loss, audit=0, max_depth=4), odds)
 
 
 @dataclass(frozen=True)

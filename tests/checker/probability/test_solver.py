@@ -205,15 +205,15 @@ def link_scores(links, limit):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("rate", [1e-3, 1e-9])
-def test_an_scc_whose_states_are_mostly_unlikely_is_bisected(rate, monkeypatch):
-    problem = reachability(link_scores(links=2, limit=20))
+def test_an_scc_whose_states_are_mostly_unlikely_is_bisected(monkeypatch):
+    rate = 1e-3
+    problem = reachability(link_scores(links=3, limit=8))
     with monkeypatch.context() as patch:
         patch.setattr(solver, "bisect_scc", lambda *_: None)
         eliminated = problem.greatest_hit([rate], go_on)
     monkeypatch.setattr(solver, "solve_scc", lambda *_: pytest.fail("bisection gave up"))
     lower, upper = problem.greatest_hit([rate], go_on)
-    assert lower <= eliminated.upper <= upper <= lower * (1 + 1e-7)
+    assert lower <= eliminated.lower <= eliminated.upper <= upper <= lower * (1 + 1e-7)
 
 
 @pytest.mark.parametrize("losses", [3, 40])

@@ -12,6 +12,8 @@ from typing import Any, NamedTuple
 
 import networkx as nx
 
+from roamcheck.model.interface import PropertyKind, StepKind
+from support import naive
 from support.oracle import steps
 from support.oracle.explorer import Graph
 from support.oracle.steps import MOVE, OPTIONAL, PROTOCOL
@@ -52,53 +54,26 @@ def rate_of(loss, sender, to):
     return Fraction(loss.get((sender, to), max(loss.get(sender, 0), loss.get(to, 0))))
 
 
-class LossyGraph(Graph):
-    """The state graph in which messages are lost by chance, instead of from a budget."""
+class Process:
+    """The odds in a graph of `Toss` edges.
 
-    def __init__(self, network, loss, tick, max_states):
-        self.loss = loss
-        super().__init__(replace(network, losses=0), tick, max_states)
-
-    def coin(self, call):
-        """Return how likely a step is to lose its message, and the step that then happens."""
-        match call:
-            case steps.deliver, sender, to, index:
-                return rate_of(self.loss, sender, to), (steps.lose, sender, to, index)
-            case steps.charged, "duplicates", channel, *_:
-                return rate_of(self.loss, *channel), (*call[:3], lambda world: None)
-        return 0, None
-
-    def expand(self, state):
-        world, must_wait = self.world(self.network, self.tick, state), False
-        for step in steps.candidates(world):
-            rate, losing = self.coin(step.call)
-            for after in self.outcomes(state, step.call):
-                must_wait |= step.is_due
-                edge = Toss(step.kind, step.fairness or step.call, self.add(after))
-                if not rate:
-                    yield edge
-                    continue
-                for lost in self.outcomes(state, losing):
-                    yield edge._replace(lost=self.add(lost), rate=rate)
-        if world.is_timed:
-            if must_wait:
-                yield Toss(PROTOCOL, "tick", None, is_possible=False)
-            elif (after := self.outcomes(state, ("age",))[0]) != state:
-                yield Toss(PROTOCOL, "tick", self.add(after))
+    A subclass sets `starts` and `is_bounded`, and by state its `edges` and `enabled` classes.
+    """
 
     def choices(self, enter):
         """Return the choices of the product with a monitor. A state of it is (index, flag).
 
         `enter(flag, index)` returns the next state of the product.
         """
-        starts = {self.ids.get(state) for state in self.outcomes((), (steps.start,))}
         result, todo, seen = [], [START], {START}
         for source in todo:  # grows
             if source in (VIOLATED, PRUNED):
                 result.append(Choice(source, STOP, None, {source: 1}))
                 continue
             index, flag = (None, False) if source == START else source
-            edges = [Toss(MOVE, None, i) for i in starts] if source == START else self.edges[index]
+            edges = (
+                [Toss(MOVE, None, i) for i in self.starts] if source == START else self.edges[index]
+            )
             if source != START and not self.enabled[index]:
                 result.append(Choice(source, STOP, None, {source: 1}))
             for edge in (edge for edge in edges if edge.is_possible):
@@ -155,6 +130,42 @@ class LossyGraph(Graph):
 
         return self.odds_of(enter, lambda choice: not is_flagged(choice), False)
 
+
+class LossyGraph(Graph, Process):
+    """The state graph in which messages are lost by chance, instead of from a budget."""
+
+    def __init__(self, network, loss, tick, max_states):
+        self.loss = loss
+        super().__init__(replace(network, losses=0), tick, max_states)
+        self.starts = {self.ids.get(state) for state in self.outcomes((), (steps.start,))}
+
+    def coin(self, call):
+        """Return how likely a step is to lose its message, and the step that then happens."""
+        match call:
+            case steps.deliver, sender, to, index:
+                return rate_of(self.loss, sender, to), (steps.lose, sender, to, index)
+            case steps.charged, "duplicates", channel, *_:
+                return rate_of(self.loss, *channel), (*call[:3], lambda world: None)
+        return 0, None
+
+    def expand(self, state):
+        world, must_wait = self.world(self.network, self.tick, state), False
+        for step in steps.candidates(world):
+            rate, losing = self.coin(step.call)
+            for after in self.outcomes(state, step.call):
+                must_wait |= step.is_due
+                edge = Toss(step.kind, step.fairness or step.call, self.add(after))
+                if not rate:
+                    yield edge
+                    continue
+                for lost in self.outcomes(state, losing):
+                    yield edge._replace(lost=self.add(lost), rate=rate)
+        if world.is_timed:
+            if must_wait:
+                yield Toss(PROTOCOL, "tick", None, is_possible=False)
+            elif (after := self.outcomes(state, ("age",))[0]) != state:
+                yield Toss(PROTOCOL, "tick", self.add(after))
+
     def termination(self):
         def is_excused(choice):
             return choice.kind in (STOP, MOVE, OPTIONAL)
@@ -170,6 +181,77 @@ class LossyGraph(Graph):
         for p, q in network.leads_to:
             result[f"{p.__name__} leads to {q.__name__}"] = self.leads_to(bad(p), bad(q))
         return result | ({"rests": self.termination()} if network.rests else {})
+
+
+class LossyScenario(Process):
+    """The states of a scenario, by its model's reference semantics. It must have losses."""
+
+    is_bounded = False
+
+    def __init__(self, model, loss):
+        graph = naive.explore(model)
+        self.model = model
+        self.states = [*graph.depth]
+        ids = {state: i for i, state in enumerate(self.states)}
+        self.starts = {ids[state] for state in model.initial_states}
+        fired = [[] for _ in ids]
+        for source, step, target in graph.edges:
+            fired[ids[source]].append((model.steps[step], ids[target]))
+        self.edges = [[*self.tosses(each, loss)] for each in fired]
+        self.enabled = [
+            {edge.fairness for edge in edges if edge.kind != OPTIONAL} for edges in self.edges
+        ]
+
+    def tosses(self, fired, loss):
+        """Yield one state's edges, given its enabled steps with their successors."""
+        for step, target in fired:
+            if step.action == "lose":
+                continue
+            if step.kind is StepKind.PROTOCOL:
+                edge = Toss(PROTOCOL, step.serves, target)
+            else:
+                kind = MOVE if step.kind is StepKind.ENVIRONMENT else OPTIONAL
+                edge = Toss(kind, (step.action, step.arguments), target)
+            losses = [
+                lost
+                for other, lost in fired
+                if (step.action, other.action) == ("deliver", "lose")
+                and other.footprint.takes == step.footprint.takes
+            ]
+            if not losses:
+                yield edge
+            for lost in losses:
+                ends = dict(step.arguments)
+                yield edge._replace(lost=lost, rate=rate_of(loss, ends["from"], ends["to"]))
+
+    def odds(self):
+        """Return the odds that each property is violated, by name."""
+        model = self.model
+        quiescent = {i for i, state in enumerate(self.states) if model.quiescent(state)}
+        spent = {i for i, state in enumerate(self.states) if naive.is_spent(model, state)}
+        result = {}
+        for prop in model.properties:
+            bad = {
+                i
+                for i, state in enumerate(self.states)
+                if any(naive.is_violated(predicate, state) for predicate in prop.predicates)
+            }
+            if prop.kind is PropertyKind.RUN:
+                result[prop.name] = self.good_end(spent, bad & quiescent & spent)
+            else:
+                is_invariant = prop.kind is PropertyKind.EVERY_STATE
+                result[prop.name] = self.invariant(bad if is_invariant else bad & quiescent)
+        return result
+
+    def good_end(self, spent, bad):
+        """Return the odds of visiting `bad`, or of running on forever among `spent`."""
+
+        def is_excused(choice):
+            if choice.source == VIOLATED:
+                return False
+            return choice.kind != PROTOCOL or choice.source[0] not in spent
+
+        return self.odds_of(lambda _, i: VIOLATED if i in bad else (i, False), is_excused, False)
 
 
 def explore_lossy(network, loss, max_states=inf):

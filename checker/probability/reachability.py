@@ -27,9 +27,9 @@ from .policy_iteration import solve_scc
 # The first states of a reduced MDP. The first two have no choices.
 MISS, HIT, START = range(3)
 
-# How many sweeps may pass without halving an SCC's intervals. Policy iteration costs hundreds.
+# How many sweeps may pass without halving an SCC's intervals. Policy iteration costs thousands.
 PATIENCE = 24
-GUESS_PATIENCE = 128
+GUESS_PATIENCE = 512
 LAST_PATIENCE = 4096  # when policy iteration has given up
 
 SMALL_SCC = 500  # states; up to here, elimination is cheap whatever the SCC's shape

@@ -225,6 +225,10 @@ class Run:
                     return
                 due_work = max(due_work, 3 * work)
                 due_layer = max(due_layer, 2 * search.layer)
+            elif search.layer == 0 and not search.is_complete:
+                # What a property reads may restart the search, which costs least at this point.
+                for prop in self.properties.values():
+                    self.current_estimates().objective(prop, search.coins.rates[0])
         if search.is_complete and search.is_too_deep:
             self.stopped = f"the limit of depth {search.depth_limit}"
 

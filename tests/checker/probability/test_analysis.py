@@ -507,6 +507,19 @@ def test_a_model_that_counts_its_retries_ends_by_itself():
     assert result[is_quick].max == approx(P**3)
 
 
+def test_a_property_that_restarts_the_search_does_so_before_the_first_loss(monkeypatch):
+    searches = []
+    original = search.LossSearch.prepare
+
+    def prepare(self, losses):
+        searches.append(self)
+        original(self, losses)
+
+    monkeypatch.setattr(search.LossSearch, "prepare", prepare)
+    solve(str(EXAMPLE.parents[1] / "benchmarks" / "models" / "transfers.py"))
+    assert [each.layer > 0 for each in searches] == [False, False, True]
+
+
 def test_a_probability_of_zero_ends_the_search_before_floats_underflow():
     network = transfer(TimerSender(chunk=15, limit=0))
     result = solve(network, {("sender", "receiver"): 1e-9}, max_states=1000)
@@ -568,7 +581,8 @@ def test_ctrl_c_at_any_time_gives_what_the_search_has_found(owner, method, monke
     monkeypatch.setattr(owner, method, press_ctrl_c_once)
     result = solve(pipe(1, 1))
     assert result.stats.interrupted
-    expected = (0, 1) if method == "build" else (P * P, P * P)
+    # The graph is first analysed when only the executions without a loss are known.
+    expected = {"build": (0, 1), "decision_process": (0, 1 - Q * Q)}.get(method, (P * P, P * P))
     assert (result[gets_one].min, result[gets_one].max) == approx(expected)
 
 
@@ -603,7 +617,7 @@ def test_a_slow_solver_reports_progress_and_can_be_interrupted(monkeypatch):
 
     def interrupt_the_second_report(progress):
         tasks.append(progress.task)
-        if progress.task is not None and tasks.count(progress.task) == 2:
+        if str(progress.task).startswith("solving") and tasks.count(progress.task) == 2:
             raise KeyboardInterrupt
 
     monkeypatch.setattr(search, "PROGRESS_INTERVAL", 0)

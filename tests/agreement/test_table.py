@@ -163,9 +163,15 @@ def test_every_engine_gives_the_stored_state_counts_and_verdicts(keys, engine):
     assert_agreement(keys, engine=engine, reduce=False)
 
 
-@pytest.mark.parametrize(
-    ("keys", "engine"), list(cases("compiled", min_states=MULTI_BATCH_STATES)), indirect=["engine"]
-)
+# `settles` is checked only in Python, so its scenario refuses `workers`.
+PARALLEL_CASES = [
+    case
+    for case in cases("compiled", min_states=MULTI_BATCH_STATES)
+    if "two-late-heartbeats" not in case.id
+]
+
+
+@pytest.mark.parametrize(("keys", "engine"), PARALLEL_CASES, indirect=["engine"])
 def test_parallel_search_in_small_batches_gives_the_stored_state_counts(monkeypatch, keys, engine):
     monkeypatch.setattr(memory, "BATCH_ROWS", MULTI_BATCH_STATES // 8)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", MULTI_BATCH_STATES // 32)  # split every batch

@@ -35,6 +35,13 @@ def no_early_reports(monkeypatch):
         monkeypatch.setattr(f"roamcheck.checker.traces.early.{name}", float("inf"))
 
 
+@pytest.fixture(autouse=True)
+def collectable_garbage(monkeypatch):
+    """Spark's tasks also run in this process, where they would freeze other tests' objects."""
+    monkeypatch.setattr(gc, "freeze", lambda: None)
+    monkeypatch.setattr(gc, "unfreeze", lambda: None)
+
+
 @pytest.fixture(params=["reference", "memoized", "compiled"])
 def engine(request, monkeypatch):
     """The `engine` argument that selects each local engine in turn."""

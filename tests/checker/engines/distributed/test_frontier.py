@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import gc
 import json
 import os
 import tempfile
@@ -34,6 +35,7 @@ from roamcheck.checker.engines.distributed.replica import Replica
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.verdicts.verdict import Exploration, HoldsWithin, Unknown, Violated
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
+from roamcheck.nodes.values.identity import clear_cache
 from roamcheck.nodes.violation import Violation
 from support import random_models
 from support.ideal_world import ideal_config
@@ -213,6 +215,17 @@ def test_distributed_bfs_matches_compiled_engine_on_scenarios_with_recorded_coun
     name, protocol, readings = key.split()
     model = ideal_config(load_scenario(name), protocol=protocol, readings=readings).model()
     assert comparable(explore(model, tmp_path, 2)) == comparable(compiled.explore(model))
+
+
+def test_an_executor_frees_the_tables_of_its_previous_search(tmp_path, monkeypatch) -> None:
+    monkeypatch.undo()  # freeze as an executor does
+    frozen = []
+    for name in "abcd":
+        clear_cache()  # it is bounded, but would grow for a while
+        (tmp_path / name).mkdir()
+        explore(scenario("figure-1a"), tmp_path / name, 2)
+        frozen.append(gc.get_freeze_count())
+    assert frozen[3] - frozen[2] < 500  # one model and its tables are thousands of objects
 
 
 def test_distributed_bfs_matches_compiled_engine_on_a_large_scenario(tmp_path: Path) -> None:

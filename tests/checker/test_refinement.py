@@ -130,7 +130,7 @@ def test_awkward_durations(keeps, lasts, latency, verdicts, most_states):
 @pytest.mark.integration
 @pytest.mark.parametrize(
     "options",
-    [{}, {"engine": "reference"}, {"max_memory": 2**32}, {"first": True}],
+    [{}, {"engine": "reference"}, {"max_memory": 1 << 40}, {"first": True}],
     ids=["default", "reference", "compiled", "first"],
 )
 def test_an_impossible_path_is_never_reported(options):

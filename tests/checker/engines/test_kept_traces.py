@@ -131,7 +131,7 @@ def early_trial(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 1_000)
 
 
-@pytest.mark.parametrize("options", [{}, {"max_memory": 1 << 32}], ids=str)
+@pytest.mark.parametrize("options", [{}, {"max_memory": 1 << 40}], ids=str)
 def test_depth_limit_after_a_restart_keeps_traces(options):
     network = payments(always=[charged_once], sometimes=[charged])
     assert_has_shortest_traces(check(network, max_depth=8, **options))

@@ -26,7 +26,7 @@ from roamcheck.nodes.recording import monitoring_tool
 ENGINES = [
     pytest.param({}, id="default"),
     pytest.param({"engine": "reference"}, id="reference"),
-    pytest.param({"max_memory": 1 << 32}, id="compiled", marks=pytest.mark.integration),
+    pytest.param({"max_memory": 1 << 40}, id="compiled", marks=pytest.mark.integration),
 ]
 on_every_engine = pytest.mark.parametrize("options", ENGINES)
 sees_lines = pytest.mark.skipif(

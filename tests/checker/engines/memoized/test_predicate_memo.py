@@ -16,7 +16,7 @@ from support.local_cluster import comparable_result
 
 ENGINES = [
     pytest.param({}, id="memoized"),
-    pytest.param({"max_memory": 8 << 30}, id="compiled", marks=pytest.mark.integration),
+    pytest.param({"max_memory": 1 << 40}, id="compiled", marks=pytest.mark.integration),
 ]
 MARKS = (1, 1, 1.0, True, True)
 

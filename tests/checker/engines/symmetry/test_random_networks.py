@@ -30,7 +30,7 @@ def counts(result):
 def test_both_engines_keep_verdicts_and_trace_lengths(seed):
     network = random_network(seed)
     full, reduced = check(network, reduce=False), check(network)
-    compiled = check(network, max_memory=1 << 32, fingerprint_bits=64 << seed % 2)
+    compiled = check(network, max_memory=1 << 40, fingerprint_bits=64 << seed % 2)
     assert reduced.stats.reductions == compiled.stats.reductions == ("symmetry",)
     assert outcome(full) == outcome(reduced) == outcome(compiled)
     assert counts(reduced) == counts(compiled)
@@ -70,7 +70,7 @@ def test_planted_asymmetry_is_refused_or_harmless(plant, seeds):
     for seed in seeds:
         network = random_network(seed, plant)
         try:
-            reduced = check(network, max_memory=1 << 32 if seed % 2 else None)
+            reduced = check(network, max_memory=1 << 40 if seed % 2 else None)
         except ModelError as error:
             refusals.append(str(error))
         else:

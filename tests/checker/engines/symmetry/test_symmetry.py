@@ -117,7 +117,7 @@ def test_symmetric_property_may_read_different_fields_of_named_nodes():
     assert (result.stats.states, result["<lambda>"].trace.length) == (4, 3)
 
 
-@pytest.mark.parametrize("max_memory", [None, pytest.param(1 << 32, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("max_memory", [None, pytest.param(1 << 40, marks=pytest.mark.integration)])
 def test_step_within_an_orbit_is_not_quiescence(max_memory):
     @dataclass(frozen=True)
     class Alternator:

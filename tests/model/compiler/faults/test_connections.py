@@ -18,7 +18,7 @@ ENGINES = pytest.mark.parametrize(
     [
         pytest.param({}, id="memoized"),
         pytest.param({"engine": "reference"}, id="reference", marks=pytest.mark.integration),
-        pytest.param({"max_memory": 2**32}, id="compiled", marks=pytest.mark.integration),
+        pytest.param({"max_memory": 1 << 40}, id="compiled", marks=pytest.mark.integration),
     ],
 )
 

@@ -53,7 +53,7 @@ def test_networks_agree_with_the_oracle(first):
 
 @pytest.mark.integration
 @pytest.mark.parametrize(
-    "options", [{"engine": "reference"}, {"max_memory": 2**32}], ids=["reference", "compiled"]
+    "options", [{"engine": "reference"}, {"max_memory": 1 << 40}], ids=["reference", "compiled"]
 )
 def test_other_engines_agree_with_the_oracle(options):
     assert count_agreeing(range(1_000, 1_030), max_states=150, **options) >= 5
@@ -62,7 +62,7 @@ def test_other_engines_agree_with_the_oracle(options):
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("first", "options"),
-    [(0, {}), (80, {"engine": "reference"}), (120, {"max_memory": 2**32})],
+    [(0, {}), (80, {"engine": "reference"}), (120, {"max_memory": 1 << 40})],
     ids=["memoized", "reference", "compiled"],
 )
 def test_keyed_budgets_agree_with_the_oracle(first, options):
@@ -74,7 +74,7 @@ def test_keyed_budgets_agree_with_the_oracle(first, options):
     [
         pytest.param(20, {}, marks=pytest.mark.integration, id="memoized"),
         pytest.param(40, {"engine": "reference"}, marks=pytest.mark.slow, id="reference"),
-        pytest.param(60, {"max_memory": 2**32}, marks=pytest.mark.slow, id="compiled"),
+        pytest.param(60, {"max_memory": 1 << 40}, marks=pytest.mark.slow, id="compiled"),
     ],
 )
 def test_parallel_connections_agree_with_the_oracle(first, options):

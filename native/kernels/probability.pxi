@@ -1,4 +1,4 @@
-# Kernels for Markov decision processes. Their twins in checker/probability/ explain them.
+# Kernels for Markov decision processes. Their callers in checker/probability/ explain them.
 
 from cpython.exc cimport PyErr_CheckSignals
 from libc.math cimport INFINITY, fabs

@@ -29,7 +29,7 @@ fi
 mkdir -p "$SCRATCH/tmp"
 mount -t tmpfs -o size=64m,mode=1777 none "$SCRATCH/tmp"
 cd "$SCRATCH/tmp"
-PLAIN="env -i PATH=$PATH TMPDIR=$SCRATCH/tmp"
+PLAIN="env -i PATH=$PATH COLUMNS=$COLUMNS TMPDIR=$SCRATCH/tmp"
 exec setpriv --reuid 12345 --regid 12345 --clear-groups $PLAIN sh -c "$1"
 """
 TRACE = "roamcheck-traces/child-above-parent.mft-pubsub.delivered.jsonl"

@@ -25,6 +25,8 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
+from harness import processor
+
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results" / "distributed.json"
 COUNTS = {  # states and transitions, confirmed by other checkers
@@ -177,6 +179,7 @@ def main() -> None:
         }
         results = {
             "cores": args.cores,
+            "processor": processor(),
             "python": platform.python_version(),
             **versions,
             "runs": rows,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -21,6 +22,8 @@ except ImportError:  # Windows
 # A folder gets its final name only once it is locked, so it is never taken for a leftover.
 LOCKED_PREFIX = "roamcheck-scratch-"
 UNLOCKED_PREFIX = "roamcheck-new-"
+LOCK_RETRIES = 20
+RETRY_SECONDS = 0.05
 
 
 @contextmanager
@@ -60,7 +63,7 @@ def exclusive(folder: Path) -> Iterator[None]:
     try:
         if fcntl is not None:
             folder.mkdir(parents=True, exist_ok=True)
-            handle = lock(folder)
+            handle = lock_patiently(folder)
     except BlockingIOError:
         raise FileError(
             f"{printable(str(folder))}: is in use by another run of roamcheck; wait for it to end,"
@@ -75,6 +78,15 @@ def exclusive(folder: Path) -> Iterator[None]:
             # Closing is not enough: the caller's program may have forked a copy of the descriptor.
             fcntl.flock(handle, fcntl.LOCK_UN)
             os.close(handle)
+
+
+def lock_patiently(folder: Path) -> int:
+    """As `lock`, but wait a moment: a killed sweep's job shares its lock, and dies just after."""
+    for _ in range(LOCK_RETRIES):
+        with suppress(BlockingIOError):
+            return lock(folder)
+        time.sleep(RETRY_SECONDS)
+    return lock(folder)
 
 
 def lock(folder: Path) -> int:

@@ -1,8 +1,11 @@
 """A checkpoint or sweep folder serves one run at a time."""
 
+import os
+
 import pytest
 
 from roamcheck import UsageError, check
+from roamcheck.checker.storage import scratch
 from roamcheck.checker.storage.scratch import exclusive
 from roamcheck.checker.sweeps.storage import LocalStore
 from roamcheck.checker.sweeps.sweep import run_sweep
@@ -10,6 +13,18 @@ from support.sweeps import SCENARIOS, small_plan, stable_rows
 
 pytest.importorskip("fcntl")
 IN_USE = "is in use by another run"
+
+
+@pytest.fixture(autouse=True)
+def no_waiting(monkeypatch):
+    monkeypatch.setattr(scratch, "RETRY_SECONDS", 0)
+
+
+def test_a_lock_that_is_about_to_be_released_is_waited_for(tmp_path, monkeypatch):
+    held = [scratch.lock(tmp_path)]
+    monkeypatch.setattr(scratch.time, "sleep", lambda _: os.close(held.pop()))
+    with exclusive(tmp_path):
+        assert not held
 
 
 def test_a_checkpoint_in_use_is_refused_and_later_resumes(tmp_path):

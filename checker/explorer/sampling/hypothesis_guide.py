@@ -9,6 +9,7 @@ steps. Smaller draws select earlier steps of the model: protocol steps before en
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache, partial
@@ -20,6 +21,7 @@ from unittest import SkipTest
 
 from hypothesis import HealthCheck, Phase, Verbosity, given, seed, settings, target
 from hypothesis import strategies as st
+from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 
 from .random_walks import LazyWeights, weight_groups
@@ -112,6 +114,18 @@ class InterruptRelay:
             raise
 
 
+@contextmanager
+def without_cache_folder() -> Iterator[None]:
+    """Keep Hypothesis from making `.hypothesis`. The caller's own tests still need that folder."""
+    home = storage_directory(intent_to_write=False)
+    set_hypothesis_home_dir(os.devnull)
+    try:
+        yield
+    finally:
+        set_hypothesis_home_dir(home if isinstance(home, Path) else home.path)  # by version
+
+
+@without_cache_folder()
 def guided(
     sampler: Sampler,
     base_seed: int,
@@ -286,6 +300,7 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
     return run()
 
 
+@without_cache_folder()
 def generate_examples(
     make: Callable[[Callable[[int], int]], T], count: int, random_seed: int
 ) -> list[T]:

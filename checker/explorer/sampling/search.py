@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
@@ -204,7 +203,6 @@ def run_strategy(
 
 def import_hypothesis_guide() -> ModuleType:
     """Return the Hypothesis strategy, which is optional and slow to import."""
-    os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", os.devnull)  # leave no cache folder
     try:
         from . import hypothesis_guide
     except ModuleNotFoundError as missing:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -622,3 +623,17 @@ def test_progress_line_shows_runs_rate_and_traces(traces: int, ending: str) -> N
 def test_progress_line_fits_80_columns() -> None:
     progress = SamplingProgress(10**7, 10**7, 10**9, 200_000, 12, 1_000.0)
     assert len(f"* {progress_text('long-name' * 9, progress)}, 100,000 s") < 80
+
+
+@pytest.mark.integration
+def test_a_search_makes_no_cache_folder_and_leaves_hypothesis_its_own(tmp_path):
+    script = """
+import os, hypothesis, roamcheck
+roamcheck.search("child-above-parent", examples=5, seed=1)
+assert os.listdir() == [] and "HYPOTHESIS_STORAGE_DIRECTORY" not in os.environ
+print(hypothesis.settings(derandomize=False).database)
+"""
+    environment = {"PATH": os.environ["PATH"]}  # without CI, whose profile has no database
+    command = [sys.executable, "-c", script]
+    database = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
+    assert str(tmp_path / ".hypothesis") in database

@@ -35,6 +35,14 @@ def no_early_reports(monkeypatch):
         monkeypatch.setattr(f"roamcheck.checker.traces.early.{name}", float("inf"))
 
 
+@pytest.fixture(scope="module", autouse=True)
+def small_heap():
+    """Exempt what outlives a module, such as imports. A full collection would soon take seconds."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(autouse=True)
 def collectable_garbage(monkeypatch):
     """Spark's tasks also run in this process, where they would freeze other tests' objects."""

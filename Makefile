@@ -36,7 +36,7 @@ $(PIP) install $$($(DEPENDENCIES) $(1)) && wait
 @$(BIN)/python -m compileall -q build
 endef
 
-.PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types FORCE
+.PHONY: demo sweep check check-integration check-newest check-all bench docs install clean lint types fast-tests FORCE
 
 demo: $(VENV)/installed-for-use
 	@echo '$$ roamcheck check client-then-broker'
@@ -79,7 +79,11 @@ sweep: $(VENV)/installed-for-sweep
 
 PYTEST := $(BIN)/pytest -n auto --maxprocesses 8 --dist loadgroup --durations=30
 
-check: lint types
+# mypy uses one core, so it runs beside the tests.
+check: lint
+	@$(MAKE) --no-print-directory --jobs 2 types fast-tests
+
+fast-tests: $(VENV)/installed-for-work
 	$(PYTEST) -m 'not integration and not slow'
 
 # Property-based tests run again here, with four times the examples.

@@ -190,6 +190,7 @@ class Nonce(Node):
         self.send("store", os.urandom(16))
 
 
+@pytest.mark.integration
 def test_run_calls_the_real_function_and_validation_names_the_stub(tmp_path):
     (result,) = run(Network({"store": Store(), "a": Nonce()}), tmp_path, 1, Conformance.NONE)
     assert "os.urandom" in str(result)

@@ -100,6 +100,7 @@ def test_tcp_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
 # ---- Commands ------------------------------------------------------------------------------------
 
 
+@pytest.mark.integration
 def test_run_command_summary_includes_the_model_checking_verdicts(tmp_path: Path) -> None:
     command = roamcheck("run", "client-then-broker", "--times", 2, "--logs", tmp_path / "runs.d")
     output, _ = command.communicate(timeout=60)
@@ -178,6 +179,7 @@ def test_run_command_drives_nodes_started_by_the_serve_command(tmp_path: Path) -
     assert (command.returncode, "s1: e1" in output) == (0, True), output
 
 
+@pytest.mark.integration
 def test_served_broker_accepts_plain_socket_clients(tmp_path: Path) -> None:
     scenario, peers, ports = write_deployment(tmp_path)
     address = "127.0.0.1", ports["b1"]

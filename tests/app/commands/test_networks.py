@@ -28,6 +28,7 @@ def run(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.integration
 def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     checked = run("check", CAFE, "--traces", "kept", cwd=tmp_path)
     assert checked.returncode == 1

@@ -331,6 +331,7 @@ from cafe import cafe
 """
 
 
+@pytest.mark.integration
 def test_pytest_marker_accepts_a_network_and_a_check_without_assertions_fails(pytester):
     pytester.makepyfile(cafe=CAFE)
     pytester.makepyfile(

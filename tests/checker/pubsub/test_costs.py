@@ -233,6 +233,7 @@ def check(*args: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.integration
 def test_cost_option_prints_table_and_json() -> None:
     """The message count is the one that the papers give for Figure 2a."""
     args = "figure-1a", "--protocol", "modular", "--world", "ideal"
@@ -244,6 +245,7 @@ def test_cost_option_prints_table_and_json() -> None:
     assert record["cost"] == {"messages": 13, "chains": {"BMIG": chain}}
 
 
+@pytest.mark.integration
 def test_cost_option_reports_reaching_the_state_limit() -> None:
     args = "client-migration-publish", "--max-states", "100"
     assert "cost unknown: there are more than 100 states" in check(*args).stdout

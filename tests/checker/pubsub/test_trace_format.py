@@ -164,6 +164,7 @@ def test_build_trace_rejects_a_disabled_step() -> None:
         build_trace(scenario_system(config), model, Execution((0,)), engine="by hand")
 
 
+@pytest.mark.integration
 def test_trace_format_lists_the_arguments_of_every_action() -> None:
     """A step with arguments that ARGUMENTS does not list could be recorded and never read."""
     seen = set()

@@ -102,6 +102,7 @@ def test_random_search_of_a_network_stores_a_replayable_trace(tmp_path):
     assert replay(tmp_path / "trace.jsonl", CAFE).length == violation["length"]
 
 
+@pytest.mark.integration
 def test_resume_with_other_values_keeps_earlier_rows_and_prints_the_requested_ones(tmp_path):
     sweep_cafe(tmp_path, "--set=losses=2,1")
     result = sweep_cafe(tmp_path, "--set=losses=-1,0,1,1", "--resume", "--json=-")

@@ -67,6 +67,7 @@ def test_scenario_files_written_by_enumerate_can_be_checked(tmp_path: Path) -> N
     assert len(checked.stdout.splitlines()) == 3
 
 
+@pytest.mark.integration
 def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Path) -> None:
     process = roamcheck(
         "check",

@@ -583,6 +583,7 @@ def test_search_rejects_bad_input_in_one_line(
     assert message in line
 
 
+@pytest.mark.integration
 def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
     command = [
         sys.executable,

@@ -274,6 +274,7 @@ def test_sweep_result_rows_list_covered_pseudocode_lines(folder: LocalStore) -> 
     )
 
 
+@pytest.mark.integration
 def test_sweep_records_an_invalid_scenario_file_as_an_error_row(folder: LocalStore) -> None:
     (row,) = (row for row in stable_rows(folder)["jobs"] if row["place"] == "bad.toml")
     assert (row["outcome"], row["error"], row["protocol"]) == (
@@ -304,6 +305,7 @@ def test_sweep_records_an_internal_error_as_an_error_row(
 # ---- the output folder ---------------------------------------------------------------------------
 
 
+@pytest.mark.integration
 def test_folder_of_a_different_sweep_is_rejected(folder: LocalStore) -> None:
     with pytest.raises(
         FileError, match=r"holds another sweep \(its test is 1, here it is 2\); name another folder"
@@ -345,6 +347,7 @@ def test_resumed_sweep_skips_finished_jobs(error, folder, tmp_path) -> None:
 # ---- the command ---------------------------------------------------------------------------------
 
 
+@pytest.mark.integration
 def test_sweep_command_runs_and_resumes_without_spark(tmp_path: Path, cli: RunCli) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "good.toml").write_text(bundled_text("client-there-and-back"))

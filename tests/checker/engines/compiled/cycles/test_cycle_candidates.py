@@ -66,6 +66,7 @@ def assert_same_cycles(search: CompiledSearch, alive: np.ndarray) -> None:
     st.booleans(),
     st.randoms(use_true_random=False),
 )
+@pytest.mark.integration
 def test_cycle_candidate_edges_preserve_cycles_of_random_models(
     model: Model, reduce: bool, rng: object
 ) -> None:

@@ -160,6 +160,7 @@ def test_random_models_resume_from_a_checkpoint_to_the_same_result(
     )
 
 
+@pytest.mark.integration
 def test_a_search_that_has_ended_can_be_resumed(tmp_path: Path) -> None:
     for options in ({}, {"reduce": True}):
         folder = tmp_path / str(len(options))
@@ -200,6 +201,7 @@ def test_a_damaged_checkpoint_is_refused(name: str, damage: str, tmp_path: Path)
         explore_with_resumes(PEERS, tmp_path, [])
 
 
+@pytest.mark.integration
 def test_resume_ignores_log_entries_written_after_the_last_checkpoint(tmp_path: Path) -> None:
     explore_with_resumes(PEERS, tmp_path, [12])
     shutil.copy(tmp_path / "checkpoint.json", tmp_path / "kept")

@@ -11,7 +11,7 @@ from roamcheck.model.encoding import to_data
 from roamcheck.spec.messages import describe
 
 from .induction import LinkCounterexample, StepCounterexample
-from .prover import ALL_STRENGTHENINGS, EXCLUSIONS, Proof
+from .prover import ALL_STRENGTHENINGS, EXCLUSIONS, Proof, scope_of
 from .unbounded.example import SUMMARY, example_run
 from .unbounded.invariant import INVARIANT, name_of
 from .unbounded.theorems import ASSUMPTIONS
@@ -62,13 +62,14 @@ def format_unbounded(proofs: Sequence[Proof]) -> Iterator[str]:
         yield from (f"  {assumption}" for assumption in ASSUMPTIONS)
         steps = plural(len(example_run()), "step")
         yield f"The assumptions can be satisfied: in a run of {steps}, {SUMMARY}."
+    if checked := {p.protocol: a.refinement for p, a in attempts if a.refinement.passed}:
         yield ""
         yield (
             "CHECKED on small sizes, not proved: that the handlers follow the abstract protocol for"
             " each subscriber and event, in the ideal and the real world. A fault that shows only"
             " in other scenarios is not caught."
         )
-        for protocol, refinement in {p.protocol: a.refinement for p, a in proved}.items():
+        for protocol, refinement in checked.items():
             yield f"  {protocol}: {refinement.summary()}"
     for protocol, mismatch in {p.protocol: a.refinement.mismatch for p, a in attempts}.items():
         if mismatch is not None:
@@ -99,6 +100,8 @@ def as_record(proof: Proof) -> dict[str, Any]:
         "verdict": proof.verdict,
         "why": proof.reason,
         "strengthening": list(ALL_STRENGTHENINGS.get(proof.property) or map(name_of, INVARIANT)),
+        "changed": proof.is_changed,
+        "scope": list(scope_of(proof.property)) if proof.paths else [],
         "except": EXCLUSIONS.get(proof.property),
         "rests_on": list(proof.unproved_assumptions),
         "paths": proof.paths,

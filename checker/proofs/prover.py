@@ -4,7 +4,11 @@ A counterexample to induction may start in a state that no execution reaches. So
 verdict `violated` only if `witness.py` also finds an execution, and otherwise `not-inductive`.
 
 For `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They are about an abstract
-protocol, and are reported only for handlers that follow it in the scenarios that are checked.
+protocol, and are reported only if the handlers follow it in the scenarios that are checked.
+
+Both kinds of proof run the handlers only on small inputs, which were chosen to reach every case
+that the bundled handlers tell apart. Changed handlers may have further cases, such as a full queue.
+They get the same checks, which may find a violation, but otherwise the verdict is `unknown`.
 
 An induction depends on a protocol's handlers and on the readings that they read, not on its name.
 The prover records which readings were read, and reuses the result wherever those agree.
@@ -18,16 +22,18 @@ from dataclasses import dataclass, field, fields
 from functools import partial
 
 from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
+from roamcheck.checker.pubsub.coverage.substitution import assignment_problem
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.properties import PROPERTIES, not_applicable
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS, Protocol
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import NAMED_SETS, REPAIRED, Readings
 from roamcheck.spec.state import Broker
 
 from . import arrow_links, next_hops
 from .induction import (
+    LINK_ASSUMPTION,
     LOCAL_PROPERTIES,
     MONOTONE,
     ONE_NEXT_HOP,
@@ -42,8 +48,8 @@ from .induction import (
 from .next_hops import NO_HOP_CYCLE
 from .symbolic import Oracle
 from .unbounded.theorems import THEOREMS
-from .unbounded.transfer import Transfer, UnboundedProof, why_outside_assumptions
-from .universe import Universe, universes
+from .unbounded.transfer import ONLY_CHECKED, Transfer, UnboundedProof, why_outside_assumptions
+from .universe import SCOPE, Universe, universes
 from .witness import NoWitness, Witness, find_witness
 
 PROVED = "proved"
@@ -87,6 +93,7 @@ class Proof:
     seconds: float = 0.0
     mutant: str | None = None
     unbounded: UnboundedProof | None = None
+    is_changed: bool = False  # see `Prover.is_changed`; then the verdict is never PROVED
 
 
 @dataclass
@@ -119,6 +126,16 @@ class Prover:
         """Return a prover with the same settings, which knows no earlier result."""
         return Prover(self.mutant, self.deadline, self.observe, variant, self.all_scenarios)
 
+    def is_changed(self, protocol: str, readings: Readings) -> bool:
+        """Return whether the handlers differ from those for which the proofs were written."""
+        is_mutated = self.mutant is not None and protocol in protocols_of(MUTANTS[self.mutant])
+        if self.variant is not None or is_mutated or assignment_problem():
+            return True
+        if protocol == REPAIRED:  # its abstract protocol takes no readings
+            return readings not in NAMED_SETS.values()
+        # The other proofs execute the readings, but their heartbeats carry no leader's age.
+        return protocol == OVERLAY and readings.priority != "name"
+
     def prove(
         self, protocol: str, readings: Readings, label: str, names: Sequence[str] | None = None
     ) -> Iterator[Proof]:
@@ -130,6 +147,7 @@ class Prover:
         assert self.variant is None or self.variant.base == protocol
         if names is None:
             names = SELECTABLE if protocol == REPAIRED else PROVABLE
+        is_changed = self.is_changed(protocol, readings)
         transfer = Transfer(
             names=[name for name in THEOREMS if name in names],
             readings=readings,
@@ -138,6 +156,7 @@ class Prover:
             all_scenarios=self.all_scenarios,
             deadline=self.deadline,
             observe=self.observe,
+            is_changed=is_changed,
         )
         for name in SELECTABLE:
             if name not in names:
@@ -156,6 +175,7 @@ class Prover:
                 verdict=NOT_APPLICABLE,
                 reason=obstacle or "",
                 mutant=self.mutant,
+                is_changed=is_changed,
             )
             if obstacle is None:
                 started = time.monotonic()
@@ -199,6 +219,9 @@ class Prover:
                     observe=lambda text: self.observe(f"exploring {text}"),
                 )
                 proof.verdict = VIOLATED if isinstance(proof.reached, Witness) else NOT_INDUCTIVE
+            elif proof.is_changed:
+                proof.verdict = UNKNOWN
+                proof.reason = f"{ONLY_CHECKED} on the states of its scope"
         except Undecided as error:
             if not proof.paths:
                 record_results(proof, results)  # keep the partial results
@@ -295,6 +318,12 @@ class Prover:
         )
 
 
+def scope_of(name: str) -> Sequence[str]:
+    """Return the states on which the induction for a property executes the handlers."""
+    own_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
+    return own_scopes.get(name, (*SCOPE, LINK_ASSUMPTION))
+
+
 def why_not_applicable(name: str, protocol: Protocol) -> str | None:
     """Return why the property cannot be proved for this protocol, or None if it can."""
     if name not in PROVABLE and protocol.name != REPAIRED:
@@ -344,10 +373,10 @@ def record_unbounded(proof: Proof, unbounded: UnboundedProof) -> None:
         proof.reason = ""
         proof.reached = unbounded.reached
     elif unbounded.obstacle is None:
-        caveats = [*unbounded.caveats()]
+        caveats = [unbounded.theorem.caveat]
         if proof.verdict == UNKNOWN:
             caveats.insert(0, f"only for subscribers that all brokers know: {proof.reason}")
-        proof.reason = "; ".join(caveats)
+        proof.reason = "; ".join(filter(None, caveats))
         proof.verdict = PROVED
     elif proof.verdict == PROVED:
         proof.reason = f"only for up to five brokers: {unbounded.obstacle}"

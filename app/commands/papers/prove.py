@@ -89,7 +89,8 @@ def prove(
 ) -> None:
     """Prove invariants of each published PROTOCOL (default: all) by induction.
 
-    PROTOCOL may also be the FILE.py of a variant.
+    PROTOCOL may also be the FILE.py of a variant. Changed handlers, such as a variant's or a
+    mutant's, are only checked on small sizes: they are violated or unknown, and never proved.
 
     The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
     timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
@@ -101,8 +102,8 @@ def prove(
     If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.
 
-    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, a step that the
-    abstract protocol lacks, or out of time), 130 interrupted.
+    Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, changed handlers,
+    or out of time), 130 interrupted.
     """
     lines = report.JsonLines(json_to)
     try:
@@ -196,12 +197,8 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
     The scope lists the assumptions under which a proof is valid. The strengthening lists the extra
     invariants that make a property inductive. `seconds` is the total time.
     """
-    from roamcheck.checker.proofs import arrow_links, next_hops
     from roamcheck.checker.proofs.formatting import format_counterexample, format_unbounded
-    from roamcheck.checker.proofs.induction import LINK_ASSUMPTION
-    from roamcheck.checker.proofs.next_hops import NO_HOP_CYCLE
-    from roamcheck.checker.proofs.prover import ALL_STRENGTHENINGS, ARROW, EXCLUSIONS
-    from roamcheck.checker.proofs.universe import SCOPE
+    from roamcheck.checker.proofs.prover import ALL_STRENGTHENINGS, EXCLUSIONS, scope_of
 
     attempts = [p for p in proofs if p.verdict != "not-applicable"]
     print_verdicts(proofs)
@@ -211,18 +208,21 @@ def print_proofs(proofs: Sequence[Proof], seconds: float) -> None:
     report.paragraphs(format_unbounded(attempts))
     # The rest is about the proofs that execute the handlers themselves.
     attempted = dict.fromkeys(p.property for p in attempts if p.paths)
-    if attempted:
+    if any(p.paths and not p.is_changed for p in attempts):
         report.prose(
             "\nfor the handlers themselves, `proved` means: for runs of any length, within the"
             " scope below"
         )
-    # These two properties have scopes of their own. All the others ("local") share one.
-    link_scopes = {ARROW: arrow_links.SCOPE, NO_HOP_CYCLE: next_hops.SCOPE}
-    local = ", ".join(name for name in attempted if name not in link_scopes)
-    scopes: dict[str, Sequence[str]] = {local: (*SCOPE, LINK_ASSUMPTION)} if local else {}
-    scopes |= {name: scope for name, scope in link_scopes.items() if name in attempted}
-    for name, scope in scopes.items():
-        report.paragraphs([f"scope of {name}:", *(f"  {line}" for line in scope)])
+    if any(p.paths and p.is_changed for p in attempts):
+        report.prose(
+            "\nchanged handlers are checked only on the states of the scope below; a fault that"
+            " needs a larger one, such as a longer queue, is not caught"
+        )
+    names_by_scope: dict[Sequence[str], list[str]] = {}
+    for name in attempted:
+        names_by_scope.setdefault(scope_of(name), []).append(name)
+    for scope, names in names_by_scope.items():
+        report.paragraphs([f"scope of {', '.join(names)}:", *(f"  {line}" for line in scope)])
     if any("+" in p.protocol for p in proofs):
         report.say("a variant is assumed to treat all brokers alike, and all subscribers")
     for name in attempted:

@@ -96,7 +96,10 @@ class Refinement:
     """The result of the check. States and transitions are summed over the worlds."""
 
     scenarios: int = 0
-    brokers: int = 0  # in the largest scenario
+    # The most of each in any one scenario.
+    brokers: int = 0
+    subscribers: int = 0
+    events: int = 0
     states: int = 0
     transitions: int = 0
     skipped: Counter[str] = field(default_factory=Counter)  # scenarios, by reason
@@ -110,10 +113,16 @@ class Refinement:
     def passed(self) -> bool:
         return self.mismatch is None and self.unfinished is None
 
+    def sizes(self) -> str:
+        return (
+            f"up to {plural(self.brokers, 'broker')}, {plural(self.subscribers, 'subscriber')} and"
+            f" {plural(self.events, 'event')}"
+        )
+
     def summary(self) -> str:
         return (
             f"{plural(self.transitions, 'transition')} and {plural(self.states, 'state')} of"
-            f" {plural(self.scenarios, 'scenario')} with up to {plural(self.brokers, 'broker')}"
+            f" {plural(self.scenarios, 'scenario')} with {self.sizes()}"
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -321,7 +330,10 @@ class RefinementCheck:
                 result.skipped[reason] += 1
                 continue
             result.scenarios += 1
-            result.brokers = max(result.brokers, len(configs[0].scenario.brokers))
+            scenario = configs[0].scenario
+            result.brokers = max(result.brokers, len(scenario.brokers))
+            result.subscribers = max(result.subscribers, len(scenario.subscribers))
+            result.events = max(result.events, len(scenario.events))
             for config in configs:
                 system = ScenarioSystem(
                     replace(config, properties=(*PROPERTIES, TERMINATION)), self.mutant

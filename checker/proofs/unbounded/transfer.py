@@ -1,22 +1,28 @@
-"""Decide whether a theorem about the abstract protocol is reported for some real handlers."""
+"""Decide whether a theorem about the abstract protocol is reported for some real handlers.
+
+The handlers are compared with the abstract protocol only in small scenarios. That links the theorem
+to the bundled handlers, from which the abstract protocol was derived. It cannot do so for changed
+ones: a queue that keeps five events behaves like the original in each of those scenarios.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
 from roamcheck.checker.proofs.witness import NoWitness, Witness, find_witnesses
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.variants.variant import Variant
-from roamcheck.checker.text import plural
 from roamcheck.nodes.violation import Violation
-from roamcheck.spec.readings import NAMED_SETS, REPAIRED, Readings
+from roamcheck.spec.readings import REPAIRED, Readings
 
 from .obligations import discharge
 from .refinement_check import Refinement, check_refinement
 from .scenarios import why_too_faulty
 from .theorems import THEOREMS, Lemma, Theorem, induction
+
+ONLY_CHECKED = "no proof covers changed handlers; only checked"
 
 # The number of obligations of each lemma that is proved. No lemma depends on the real handlers.
 _discharged: dict[Lemma, int] = {}
@@ -31,16 +37,6 @@ class UnboundedProof:
     obligations: int = 0  # those that Z3 discharged, including the shared induction
     obstacle: str | None = "not started"  # why the theorem may not be reported
     reached: Witness | NoWitness | None = None  # None if no violation was looked for
-    is_modified: bool = False  # whether the handlers or their readings differ from the bundled ones
-
-    def caveats(self) -> Iterator[str]:
-        """Yield what a verdict of `proved` does not cover."""
-        if self.theorem.caveat:
-            yield self.theorem.caveat
-        # A change may act only on large inputs, and then no small scenario notices it.
-        if self.is_modified:
-            brokers = plural(self.refinement.brokers, "broker")
-            yield f"the changed handlers are only checked, with up to {brokers}"
 
 
 def why_outside_assumptions(readings: Readings) -> str | None:
@@ -61,13 +57,10 @@ class Transfer:
     all_scenarios: bool
     deadline: float | None
     observe: Callable[[str], None]
-
-    @property
-    def is_modified(self) -> bool:
-        return bool(self.variant or self.mutant or self.readings not in NAMED_SETS.values())
+    is_changed: bool  # whether the handlers differ from those that the theorems are about
 
     def prove(self, name: str) -> UnboundedProof:
-        proof = UnboundedProof(THEOREMS[name], is_modified=self.is_modified)
+        proof = UnboundedProof(THEOREMS[name])
         proof.obstacle = why_outside_assumptions(self.readings)
         if proof.obstacle is not None:
             return proof
@@ -77,6 +70,8 @@ class Transfer:
             proof.reached = self.find_violation(name)
             if proof.obstacle is None and isinstance(proof.reached, Witness):
                 proof.obstacle = "the handlers violate the property"
+            if proof.obstacle is None and self.is_changed:
+                proof.obstacle = f"{ONLY_CHECKED} with {self.refinement.sizes()}"
             if proof.obstacle is None:
                 lemmas = (induction, *proof.theorem.lemmas)
                 proof.obligations = sum(map(self.prove_lemma, lemmas))
@@ -100,22 +95,19 @@ class Transfer:
             return "the handlers depart from the abstract protocol"
         if theorem.needs_termination and self.refinement.divergence is not None:
             return "the handlers can run forever"
-        if not self.refinement.passed:
-            return self.refinement.unfinished
-        # A variant that singles out a node may do so beyond the scenarios that were checked.
-        return self.variant.link().guards.why_not_symmetric() if self.variant else None
+        return self.refinement.unfinished
 
     def find_violation(self, name: str) -> Witness | NoWitness | None:
         """Search for a violation, unless the handlers are the original ones and passed.
 
-        Modified handlers are searched even if they pass. A property that fails only outside the
-        abstraction, such as for a new subscriber, must not be called proved.
+        Changed handlers are searched even if they pass, because a property may fail only outside
+        the abstraction, such as for a new subscriber.
         """
         mismatch = self.refinement.mismatch
         if THEOREMS[name].needs_termination and self.refinement.divergence is not None:
             mismatch = self.refinement.divergence
         elif mismatch is None:
-            return self.witnesses[name] if self.is_modified else None
+            return self.witnesses[name] if self.is_changed else None
         elif mismatch.kind not in (name, "exception"):
             return self.witnesses[name]
         violation = Violation(mismatch.problem, ())

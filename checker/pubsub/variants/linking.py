@@ -65,11 +65,6 @@ class VariantGuards(FunctionGuards):
             return "the variant uses code that is not known to be pure"
         if names := sorted(INSPECTORS.intersection(n for c in codes for n in global_names(c))):
             return f"the variant uses {names[0]}, which tells symbolic values from real ones"
-        return self.why_not_symmetric()
-
-    def why_not_symmetric(self) -> str | None:
-        """Return why the replacements may single out a node, an event or a filter, or None."""
-        codes = [code for code, _ in self.shared.scan.code.values()]
         texts = [text for code in codes for text in code.co_consts if isinstance(text, str)]
         if name := next(filter(NODE_NAME.fullmatch, texts), None):
             return f"the variant names {name}, but the proof treats all names alike"

@@ -213,12 +213,11 @@ def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, 
         return replace(refinement, unfinished=None)  # one scenario cannot take every step
 
     monkeypatch.setattr(transfer, "check_refinement", check_one_scenario)
-    monkeypatch.setattr(transfer.Transfer, "prove_lemma", lambda self, lemma: 0)
     monkeypatch.setattr(witness, "scenarios_by_size", list)
     path = tmp_path / "echo.py"
     path.write_text(ECHO)
     names = ["no-duplicate", "eventual-quiescence", "eventual-delivery"]
     process = roamcheck("prove", str(path), *(f"--property={name}" for name in names))
     verdicts = dict(re.findall(r"printed +(\S+) +(\w+)", process.stdout))
-    assert verdicts == dict(zip(names, ["proved", "violated", "violated"], strict=True))
+    assert verdicts == dict(zip(names, ["unknown", "violated", "violated"], strict=True))
     assert "can repeat forever" in process.stdout

@@ -64,17 +64,10 @@ def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monk
     assert "CHECKED on small sizes, not proved" in text
 
 
-def test_a_variant_that_behaves_like_the_original_gets_the_proof(tmp_path, search_only):
+def test_a_variant_that_behaves_like_the_original_is_only_checked(tmp_path, search_only):
     code, record = prove("delivered", protocol=write_variant(tmp_path, "list(m.targets)"))
-    assert (code, record["verdict"]) == (0, "proved")
-    assert record["why"].startswith("the changed handlers are only checked, with up to")
-
-
-def test_a_variant_that_singles_out_a_broker_gets_no_proof(tmp_path, search_only):
-    path = write_variant(tmp_path, "() if i.me == 'b99' else m.targets")
-    code, record = prove("delivered", protocol=path)
     assert (code, record["verdict"]) == (3, "unknown")
-    assert "names b99" in record["why"]
+    assert record["unbounded"]["refinement"]["passed"]
 
 
 def test_a_mutant_that_departs_is_violated_or_unknown_and_its_step_is_printed(search_only):

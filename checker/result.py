@@ -54,6 +54,7 @@ OUTCOMES = {
     ExitCode.DISAGREES: "ERROR",
     ExitCode.INTERRUPTED: "INTERRUPTED",
 }
+NOT_STRICT = "would fail --strict"
 # What the summary line counts, the worst first.
 TALLIES = (
     "violated",
@@ -69,6 +70,12 @@ COLUMNS = ("property", "verdict", "length", "details")
 
 def property_name(name: PropertyName) -> str:
     return name if isinstance(name, str) else function_label(name)
+
+
+def display_outcome(code: ExitCode, passes_strict: bool) -> str:
+    """Return the answer in a summary line. It is a bare PASSED only if strict mode agrees."""
+    is_doubtful = code is ExitCode.HOLDS and not passes_strict
+    return f"{OUTCOMES[code]}, but {NOT_STRICT}" if is_doubtful else OUTCOMES[code]
 
 
 def display_status(status: str) -> str:
@@ -316,6 +323,11 @@ class Result:
         """Whether the model was checked, and no required property is violated or undecided."""
         return self.exit_code is ExitCode.HOLDS and self.model is not None
 
+    @property
+    def passes_strict(self) -> bool:
+        """Whether the exit code would be 0 in strict mode."""
+        return self.strict().exit_code is ExitCode.HOLDS
+
     def doubted(self, why: str) -> Result:
         """Return the result with every `holds` made unknown. Traces are evidence, so they stay."""
         properties = {
@@ -351,6 +363,7 @@ class Result:
             },
             "exception": None if self.failure is None else str(self.failure),
             "warnings": list(self.warnings),
+            "passes_strict": self.passes_strict,
             "unreached": [asdict(entry) for entry in self.unreached],
             "audit": None if self.audit is None else self.audit.to_json(),
         }
@@ -445,7 +458,8 @@ class Result:
             if (count := counts[tally])
         ]
         verdicts = ", ".join(tallies) or "no property applies"
-        return f"{title}: {OUTCOMES[self.exit_code]} ({verdicts}); {self.stats.coverage()}"
+        outcome = display_outcome(self.exit_code, self.passes_strict)
+        return f"{title}: {outcome} ({verdicts}); {self.stats.coverage()}"
 
     def heading(self) -> list[str]:
         """Return the summary line, followed by what the verdicts assume."""

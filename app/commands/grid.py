@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.result import display_status
+from roamcheck.checker.result import NOT_STRICT, display_status
 from roamcheck.checker.sweeps.report import probabilities
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan, json_results
@@ -30,6 +30,7 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
     fault_models = []
     codes = set()
     searches = 0
+    doubtful = []
     for record in json_results(store, plan.jobs):
         lines.add(record)
         codes.add(ExitCode(record["exit_code"]))
@@ -39,6 +40,8 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
             values.append(record["world"])
         label = " ".join(map("{}={}".format, axes, values)) or target
         warn_problems(label, record)
+        if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
+            doubtful.append(label)
         fault_models.append({"label": label, "fault_model": record.get("fault_model")})
         states = "error" if "error" in record else f"{record['states']:,}"
         rows.append(((*values, states), verdict_cells(record)))
@@ -47,6 +50,8 @@ def print_grid(target: str, plan: Plan, store: Store, lines: report.JsonLines) -
         names = dict.fromkeys(name for _, cells in rows for name in cells)
         table = [(*start, *(cells.get(name, "") for name in names)) for start, cells in rows]
         report.table((*axes, "states", *names), table)
+        if doubtful:
+            report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
         if searches:
             report.say(f"random searches after incomplete explorations: {searches:,}")
         print_fault_models(fault_models, ["label"])

@@ -28,6 +28,7 @@ from roamcheck.checker.extras import install_hint
 from roamcheck.checker.loading import loader
 from roamcheck.checker.options import require_choice
 from roamcheck.checker.probability.rates import parse_losses
+from roamcheck.checker.result import NOT_STRICT
 from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.verdicts.verdict import ExitCode
@@ -399,6 +400,8 @@ def print_outcomes(out: str, counts: Outcomes, configurations: int, seconds: flo
         ["outcome", "explored", "searched"],
         [[name, f"{counts.explored[name]:,}", f"{counts.searched[name]:,}"] for name in names],
     )
+    if counts.holds_not_strict:
+        report.say(f"{counts.holds_not_strict:,} of those that hold {NOT_STRICT}")
     # Put the origin before each error, unless the message already starts with it.
     for origin, error in [*counts.rejected, *counts.failed]:
         report.warn(f"error: {error if error.startswith(origin) else f'{origin}: {error}'}")

@@ -37,7 +37,7 @@ from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
 from .engines import EngineChoice, cached_result, state_limit
-from .names import SAMPLED, TRACE
+from .names import DOUBTFUL, SAMPLED, TRACE
 
 T = TypeVar("T")
 WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has written
@@ -186,6 +186,8 @@ class ModelAssertions:
         if result.stats.sampling is not None and result[name].undecided and not is_goal:
             self._item.user_properties.append((SAMPLED, name))
             return None
+        if result[name].ok and not result.strict()[name].ok:
+            self._item.user_properties.append((DOUBTFUL, name))
         return result.why_not_holds(name)
 
     def _why_not_violated(self, within: int | None, name: str) -> str | None:

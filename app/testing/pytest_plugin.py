@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from .names import SAMPLED, TRACE
+from .names import DOUBTFUL, SAMPLED, TRACE
 
 if TYPE_CHECKING:
     from .assertions import ModelAssertions
@@ -169,22 +169,24 @@ def roamcheck_answer(request: pytest.FixtureRequest) -> ModelAssertions:
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:
-    """List the saved traces, and count the assertions that passed by sampling only."""
+    """List the saved traces, and count the assertions that passed with a reservation."""
     reports = (
         report
         for group in terminalreporter.stats.values()
         for report in group
         if getattr(report, "when", None) == "call"
     )
-    # Assertions record (name, value) pairs: SAMPLED for a pass by sampling, TRACE for a file.
+    # Assertions record (name, value) pairs; see `names`.
     user_properties = [pair for report in reports for pair in report.user_properties]
     folder = terminalreporter.config.option.roamcheck_traces
-    sampled = sum(name == SAMPLED for name, _ in user_properties)
-    if sampled:
-        assertions = f"{sampled} holds() assertion{'' if sampled == 1 else 's'}"
-        terminalreporter.write_line(
-            f"roamcheck: {assertions} passed by sampling only, which is not a proof"
-        )
+    reservations = {
+        SAMPLED: "passed by sampling only, which is not a proof",
+        DOUBTFUL: "passed, but would fail --roamcheck-strict",
+    }
+    for key, text in reservations.items():
+        if count := sum(name == key for name, _ in user_properties):
+            assertions = f"{count} holds() assertion{'' if count == 1 else 's'}"
+            terminalreporter.write_line(f"roamcheck: {assertions} {text}")
     if folder is not None:
         paths = sorted({value for name, value in user_properties if name == TRACE})
         terminalreporter.section("roamcheck traces")

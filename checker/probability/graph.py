@@ -124,7 +124,7 @@ class LossGraph:
                 yield Caveat(f"{prop.name} was never evaluated: no state is quiescent")
             elif prop.kind is PropertyKind.LEADS_TO:
                 if prop.predicates and not is_satisfiable(self.states, prop.predicates[::2]):
-                    yield f"{prop.name} holds vacuously: its premise never holds"
+                    yield Caveat(f"{prop.name} holds vacuously: its premise never holds")
             elif prop.premise and not self.failing(prop.premise, self.quiescent).any():
                 yield Caveat(f"{prop.name} holds vacuously: {prop.vacuity_note}")
 

@@ -8,12 +8,13 @@ from typing import Any
 
 from roamcheck.checker.audit.report import Audit
 from roamcheck.checker.html import html_table
-from roamcheck.checker.result import OUTCOMES, PropertyName, property_name
+from roamcheck.checker.result import NOT_STRICT, PropertyName, display_outcome, property_name
 from roamcheck.checker.system import System
 from roamcheck.checker.text import format_table, plural, text_width, wrap_lines
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import Stats
+from roamcheck.checker.verdicts.unreached import Caveat
 from roamcheck.nodes.errors import UsageError
 
 from .interval import Interval, format_interval, is_tight
@@ -107,6 +108,11 @@ class ProbabilityResult:
         required = [*filter(self.system.is_required, self)] or [NO_EXCEPTION]
         return worst([self[name].compare(at_most) for name in required])
 
+    def passes_strict(self, at_most: float = 0) -> bool:
+        """Return whether the exit code is 0, and no warning is one that fails strict mode."""
+        has_caveat = any(isinstance(warning, Caveat) for warning in self.warnings)
+        return self.exit_code(at_most) is ExitCode.HOLDS and not has_caveat
+
     @property
     def assumptions(self) -> list[str]:
         """The phrases that state what the probabilities assume, besides `loss`."""
@@ -140,6 +146,7 @@ class ProbabilityResult:
             "bounds": stats.bounds,
             "seconds": round(stats.seconds, 3),
             "warnings": [*self.warnings],
+            "passes_strict": self.passes_strict(at_most or 0),
             "audit": self.audit and self.audit.to_json(),
         }
 
@@ -165,10 +172,13 @@ class ProbabilityTable:
     def title(self) -> str:
         name = self.first.system.heading()[0]
         loss = f" at loss {format_rates(self.fixed)}" if self.fixed else ""
+        limit = self.at_most or 0
+        code = worst([result.exit_code(limit) for result in self.results])
+        passes_strict = all(result.passes_strict(limit) for result in self.results)
         if self.at_most is None:
-            return f"{name}: probability of a violation{loss}"
-        code = worst([result.exit_code(self.at_most) for result in self.results])
-        return f"{name}: {OUTCOMES[code]} (limit {format_rate(self.at_most)}{loss})"
+            doubt = f"; {NOT_STRICT}" if code is ExitCode.HOLDS and not passes_strict else ""
+            return f"{name}: probability of a violation{loss}{doubt}"
+        return f"{name}: {display_outcome(code, passes_strict)} (limit {format_rate(limit)}{loss})"
 
     def heading(self) -> list[str]:
         """Return the title, followed by what the probabilities assume."""

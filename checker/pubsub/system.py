@@ -14,7 +14,7 @@ from roamcheck.checker.loading.watchdog import watch_user_code
 from roamcheck.checker.system import Deployment, ModelBuilder, System, T, json_digest
 from roamcheck.checker.traces.trace import Trace, TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
-from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.checker.verdicts.unreached import Caveat, UnfiredMove
 from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
@@ -289,7 +289,9 @@ class ScenarioBuilder(ModelBuilder):
         for step in (model.steps[index] for index in exploration.unfired):
             move = dict(step.arguments).get("move")
             if step.kind is StepKind.ENVIRONMENT and move is not None:
-                yield Caveat(f"move {move} ({step.action}) never fires: its guard is always false")
+                yield UnfiredMove(
+                    f"move {move} ({step.action}) never fires: its guard is always false"
+                )
         if exploration.counts.waiting_cycles:
             yield Caveat(
                 "the protocol can run forever while the remaining moves wait for quiescence;"

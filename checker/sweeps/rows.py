@@ -151,6 +151,7 @@ def result_columns(result: Result) -> Row:
         "digest": record["digest"],
         "outcome": OUTCOMES.get(result.exit_code),
         "exit_code": int(result.exit_code),
+        "passes_strict": record["passes_strict"],
         "complete": record["complete"],
         "verdicts": [verdict_entry(name, prop) for name, prop in result.properties.items()],
         "violations": len(traces),
@@ -188,6 +189,7 @@ def probability_columns(system: System, loss: Loss, max_states: int) -> Row:
     return {
         "outcome": OUTCOMES[code],
         "exit_code": int(code),
+        "passes_strict": record["passes_strict"],
         "complete": result.stats.complete,
         "bounded": result.stats.bounded,
         "states": result.stats.states,

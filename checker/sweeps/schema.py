@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 import pyarrow as pa
@@ -99,6 +99,7 @@ JOBS = pa.schema(
         ("seconds", pa.float64()),
         ("loss", pa.string()),
         ("probabilities", pa.list_(pa.struct(_PROBABILITY))),
+        ("passes_strict", pa.bool_()),
     ]
 )
 VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])
@@ -107,6 +108,11 @@ VIOLATIONS = pa.schema([*IDENTITY, *_VIOLATION])
 def precedence(row: Row) -> tuple[bool, int, float]:
     """Return a sort key by which a job's result precedes its errors, the latest error first."""
     return row["error"] is not None, -row["attempt"], row["seconds"]
+
+
+def fails_only_strict(row: Mapping[str, Any]) -> bool:
+    """Return whether a job holds, but not in strict mode. Older rows do not record that."""
+    return row["outcome"] == "holds" and row.get("passes_strict") is False
 
 
 def violation_rows(row: Row) -> Iterator[Row]:

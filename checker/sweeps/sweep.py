@@ -20,7 +20,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from .jobs import Job, JobFunction, JobList, signature
 from .pipeline import ProgressCallback, run_jobs
 from .rows import JobLimits
-from .schema import Row
+from .schema import Row, fails_only_strict
 from .store import Store
 
 NETWORK, SCENARIOS, PROBABILITY = "network", "scenarios", "probability"
@@ -193,6 +193,7 @@ class Outcomes:
     searched: Counter[str] = field(default_factory=Counter)
     rejected: list[tuple[str, str]] = field(default_factory=list)  # (invalid input, error)
     failed: list[tuple[str, str]] = field(default_factory=list)  # (job, error)
+    holds_not_strict: int = 0
     exit_code: ExitCode = ExitCode.HOLDS
 
     def to_json(self) -> Mapping[str, object]:
@@ -200,6 +201,7 @@ class Outcomes:
         return {
             "explored": dict(sorted(self.explored.items())),
             "searched": dict(sorted(self.searched.items())),
+            "holds_not_strict": self.holds_not_strict,
             "refused": [{"file": origin, "error": error} for origin, error in self.rejected],
             "failed": [{"job": name, "error": error} for name, error in self.failed],
         }
@@ -211,9 +213,12 @@ def count_outcomes(store: Store) -> Outcomes:
     A row without a seed is an exhaustive check, and one with a seed is a random search.
     """
     counts = Outcomes()
-    for row in store.rows(["outcome", "exit_code", "seed", "error", "place", "job"]):
+    for row in store.rows(
+        ["outcome", "exit_code", "seed", "error", "place", "job", "passes_strict"]
+    ):
         phase = counts.explored if row["seed"] is None else counts.searched
         phase[row["outcome"]] += 1
+        counts.holds_not_strict += fails_only_strict(row)
         counts.exit_code = worst([counts.exit_code, ExitCode(row["exit_code"])])
         # Invalid input is listed apart from other errors. "place" is the model's file or origin.
         if row["exit_code"] == ExitCode.USAGE:

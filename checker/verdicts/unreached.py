@@ -16,6 +16,12 @@ class Caveat(str):
     __slots__ = ()
 
 
+class UnfiredMove(Caveat):
+    """A warning that a move of a scenario never fires."""
+
+    __slots__ = ()
+
+
 class DroppedDial(str):
     """A warning that `Network.connections` made an `Open` a no-op.
 

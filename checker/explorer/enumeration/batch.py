@@ -20,6 +20,7 @@ from roamcheck.checker.loading.loader import scenario_system
 from roamcheck.checker.options import EngineOptions
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.causes import Cause, CauseFinder
+from roamcheck.checker.verdicts.unreached import UnfiredMove
 from roamcheck.checker.verdicts.verdict import ExitCode, Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.properties import PROPERTIES
@@ -52,6 +53,7 @@ class ScenarioResult:
     causes: tuple[tuple[Cause, int], ...]  # cause and length of each counterexample
     warnings: tuple[str, ...]
     failed: str | None = None  # the error, if a step raised or a trace did not replay
+    fails_only_strict: bool = False
 
     @property
     def required_verdicts(self) -> list[str]:
@@ -98,6 +100,7 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
         causes=tuple(causes),
         warnings=warnings,
         failed=failed or None,
+        fails_only_strict=result.ok and not result.passes_strict,
     )
 
 
@@ -128,6 +131,7 @@ class BatchSummary:
     shortest: dict[str, int] = field(default_factory=dict)
     causes: dict[Cause, CauseGroup] = field(default_factory=dict)
     unfired: int = 0  # scenarios with a move that never fires
+    holds_not_strict: int = 0
 
     def add(self, result: ScenarioResult) -> None:
         """Add one scenario's result to the totals."""
@@ -136,7 +140,8 @@ class BatchSummary:
         self.violating += "violated" in result.required_verdicts
         # "holds-within" means that the property held up to a bound, which proves nothing beyond it.
         self.undecided += bool({"unknown", "holds-within"} & {*result.required_verdicts})
-        self.unfired += any("never fires" in warning for warning in result.warnings)
+        self.unfired += any(isinstance(warning, UnfiredMove) for warning in result.warnings)
+        self.holds_not_strict += result.fails_only_strict
         if result.failed is not None:
             self.failed.append((result.scenario.name, result.failed))
         for cause, length in result.causes:
@@ -244,6 +249,7 @@ def summary_record(summary: BatchSummary, complete: bool, seconds: float) -> dic
         "complete": complete,
         "violating": summary.violating,
         "undecided": summary.undecided,
+        "holds_not_strict": summary.holds_not_strict,
         "states": summary.states,
         "seconds": round(seconds, 3),
         "violated": dict(sorted(summary.violated.items())),

@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from math import sqrt
 from typing import Any
 
-from roamcheck.checker.result import display_status
+from roamcheck.checker.result import NOT_STRICT, display_status
+from roamcheck.checker.sweeps.schema import fails_only_strict
 from roamcheck.checker.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.spec.properties import PROPERTIES
@@ -151,6 +152,8 @@ def outcome_sentence(name: str, counts: Counter[str]) -> str:
     parts[0] += f" of {plural(total, 'configuration')}"
     if counts["holds_bounded"]:
         parts[-1] += f" ({counts['holds_bounded']:,} only within the model's bounds)"
+    if counts["holds_not_strict"]:
+        parts[-1] += f", but {counts['holds_not_strict']:,} of those {NOT_STRICT}"
     *others, last = parts
     return f"{name} {', '.join(others)}{' and ' if others else ''}{last}."
 
@@ -397,6 +400,8 @@ def format_verdict(row: Row | None, combination: Row) -> str:
     # A property that holds has a reason ("why") only if it holds vacuously.
     if row["verdict"] == "holds" and row["why"]:
         notes.append("vacuous")
+    elif row["verdict"] == "holds" and fails_only_strict(combination):
+        notes.append("not strict")
     return f"{status} ({', '.join(notes)})" if notes else status
 
 

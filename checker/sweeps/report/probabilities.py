@@ -7,6 +7,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from roamcheck.checker.probability.interval import Interval, format_interval
+from roamcheck.checker.result import NOT_STRICT
+from roamcheck.checker.sweeps.schema import fails_only_strict
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.text import plural
 
@@ -37,7 +39,7 @@ class Table(NamedTuple):
 
 def configurations(store: Store, keys: Collection[str] | None = None) -> list[dict[str, Any]]:
     """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
-    rows = store.rows(["job", "number", *SETTINGS, *RESULTS])
+    rows = store.rows(["job", "number", *SETTINGS, *RESULTS, "passes_strict"])
     chosen = (row for row in rows if keys is None or row["job"] in keys)
     return sorted(chosen, key=lambda row: row["number"])
 
@@ -51,6 +53,8 @@ def result_sentence(rows: Sequence[Row]) -> str:
         "not-applicable": "the protocol does not apply in {}",
         "error": "an error ended {}",
     }
+    if doubtful := sum(map(fails_only_strict, rows)):
+        phrases["holds"] += f", but {doubtful:,} of those {NOT_STRICT}"
     parts = [phrase.format(f"{counts[key]:,}") for key, phrase in phrases.items() if counts[key]]
     return f"Of {plural(len(rows), 'configuration')}, {'; '.join(parts) or 'none has a result'}."
 

@@ -50,9 +50,11 @@ def outcomes(groups: str) -> str:
                count(*) FILTER (WHERE worst = 1) AS holds,
                count(*) FILTER (WHERE worst = 0) AS not_applicable,
                count(*) FILTER (WHERE worst = 1 AND is_bounded = 1) AS holds_bounded,
+               count(*) FILTER (WHERE worst = 1 AND is_doubtful = 1) AS holds_not_strict,
                count(*) FILTER (WHERE counted = 0 AND worst = 3) AS no_verdicts
         FROM (SELECT {groups}, count(states) AS counted,
                      max(CASE WHEN bounded THEN 1 ELSE 0 END) AS is_bounded,
+                     max(CASE WHEN NOT passes_strict THEN 1 ELSE 0 END) AS is_doubtful,
                      max(CASE outcome WHEN 'violated' THEN 4 WHEN 'error' THEN 3 WHEN 'holds' THEN 1
                                       WHEN 'not-applicable' THEN 0 ELSE 2 END) AS worst
               FROM {{jobs}} GROUP BY number, {groups}) AS merged
@@ -99,7 +101,7 @@ PAIRED_VIOLATIONS = f"""
 COVERED_LINES = "SELECT DISTINCT protocol, line FROM {passed} ORDER BY protocol, line"
 
 COMBINATIONS = f"""
-    SELECT {NETWORK_GROUPS}, params, outcome, complete, bounded, states, fault_model
+    SELECT {NETWORK_GROUPS}, params, outcome, complete, bounded, states, fault_model, passes_strict
     FROM {{jobs}} WHERE seed IS NULL ORDER BY number"""
 NETWORK_VERDICTS = f"""
     SELECT {NETWORK_GROUPS}, property, verdict, length, why, seed

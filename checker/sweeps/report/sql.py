@@ -35,11 +35,11 @@ SHARED_COLUMNS = [field.name for field in IDENTITY if not pa.types.is_map(field.
 JOB_COLUMNS = [
     *SHARED_COLUMNS,
     *("params", "complete", "bounded", "states", "runs", "error", "seconds"),
-    *("verdicts", "traces", "lines", "fault_model", "loss"),
+    *("verdicts", "traces", "lines", "fault_model", "loss", "passes_strict"),
 ]
 # The columns of query results that SQLite has no type for.
 JSON_COLUMNS = frozenset({"cause_lines", "params", "fault_model"})
-BOOLEAN_COLUMNS = frozenset({"searched", "promised", "complete", "bounded"})
+BOOLEAN_COLUMNS = frozenset({"searched", "promised", "complete", "bounded", "passes_strict"})
 
 
 class Backend(Protocol):

@@ -447,3 +447,15 @@ def test_pytest_summary_counts_assertions_that_passed_by_sampling_only(pytester,
         "roamcheck: 2 holds() assertions passed by sampling only, which is not a proof"
         in stdout_of(result)
     )
+
+
+def test_summary_counts_the_assertions_that_strict_mode_would_fail(pytester):
+    pytester.makepyfile(
+        "def test_vacuous(roamcheck):\n    roamcheck('two-brokers-subscribe').holds('delivered')\n"
+        "def test_sound(roamcheck):\n    roamcheck('publisher-roams').holds('delivered')\n"
+    )
+    result = pytester.runpytest_inprocess(*QUIET)
+    result.assert_outcomes(passed=2)
+    assert "1 holds() assertion passed, but would fail --roamcheck-strict" in stdout_of(result)
+    strict = pytester.runpytest_inprocess(*QUIET, "--roamcheck-strict")
+    strict.assert_outcomes(passed=1, failed=1)

@@ -1,0 +1,73 @@
+"""A summary says that a pass would fail `--strict` if, and only if, it would."""
+
+import json
+
+import pytest
+
+from support.commands import roamcheck
+
+MODEL = """
+from roamcheck import Network, Node
+
+class Peer(Node):
+    def __init__(self):
+        self.got = 0
+
+    def start(self):
+        if self.name == "a":
+            self.send("b", "hello")
+
+    def receive(self, sender, message):
+        self.got += 1
+
+def is_greeted(b):
+    return b.got == 1
+
+def is_flooded(b):
+    return b.got > 1
+
+def protocol(vacuous=True):
+    premise = is_flooded if vacuous else is_greeted
+    nodes = {"a": Peer(), "b": Peer()}
+    return Network(nodes, [("a", "b")], leads_to=[(premise, is_greeted)])
+"""
+DOUBT = "would fail --strict"
+
+
+@pytest.fixture(autouse=True)
+def model(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "model.py").write_text(MODEL)
+
+
+def output(command):
+    process = roamcheck(*command.split())
+    assert process.returncode == 0, process.stderr
+    return " ".join(process.stdout.split())
+
+
+@pytest.mark.parametrize("is_vacuous", [True, False])
+@pytest.mark.parametrize(
+    "command", ["check", "check --world both", "probability", "probability --at-most 0.1"]
+)
+def test_summary_and_json_agree_with_strict_mode(command, is_vacuous):
+    target = f"model.py --set vacuous={is_vacuous}"
+    assert roamcheck("check", *target.split(), "--strict").returncode == 3 * is_vacuous
+    assert (DOUBT in output(f"{command} {target}")) is is_vacuous
+    lines = roamcheck(*f"{command} {target} --json -".split()).stdout.splitlines()
+    assert {json.loads(line)["passes_strict"] for line in lines} == {not is_vacuous}
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("arguments", "printed"),
+    [
+        ("model.py --set vacuous=true,false", f"passed, but {DOUBT}: vacuous=true "),
+        ("model.py --set vacuous=true,false --loss 0.1", f"but 1 of those {DOUBT}"),
+        ("publisher-roams two-brokers-subscribe", f"1 of those that hold {DOUBT}"),
+    ],
+)
+def test_sweep_and_its_report_count_the_doubtful_passes(arguments, printed, tmp_path):
+    assert printed in output(f"sweep {arguments} --out results --master none")
+    assert f"but 1 of those {DOUBT}" in output("report results --html report.html --master none")
+    assert DOUBT in (tmp_path / "report.html").read_text()

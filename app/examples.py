@@ -9,6 +9,8 @@ from roamcheck.nodes.errors import UsageError
 
 # `examples/` lies beside `app/`, in a checkout as in the installed package.
 FOLDER = Path(__file__).resolve().parents[1] / "examples"
+# What `check` needs for an example whose defaults are meant for `search`.
+SMALL_SIZES = {FOLDER / "raft.py": " --set servers=3"}
 FROM_IMPORT = re.compile(r"^from \.?(\w+) import ", re.MULTILINE)
 
 

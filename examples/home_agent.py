@@ -1,4 +1,4 @@
-"""A home agent forwards letters to a client that roams between two edge nodes.
+"""A home agent forwards letters to a client that roams along three edge nodes.
 
 The client's location updates carry a sequence number. If the agent ignores it (`--set
 counts=False`), a stale update can replace a newer one, and letters circulate forever.
@@ -67,8 +67,9 @@ def arrives(client):
 
 
 def home_agent(counts=True):
-    nodes = {"home": Home(counts), "a": Edge(guest=True), "b": Edge(), "client": Client()}
-    links = [("home", "a"), ("home", "b"), ("a", "client")]
+    edges = {"a": Edge(guest=True), "b": Edge(), "c": Edge()}
+    nodes = {"home": Home(counts), **edges, "client": Client()}
+    links = [*(("home", edge) for edge in edges), ("a", "client")]
     letters = [Inject("home", ("letter", text)) for text in ("first", "second")]
-    walks = [Walk("client", "a", "b"), Walk("client", "b", "a")]
+    walks = [Walk("client", "a", "b"), Walk("client", "b", "c")]
     return Network(nodes, links, [*letters, walks], always=[once], eventually_always=[arrives])

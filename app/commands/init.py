@@ -16,7 +16,7 @@ from roamcheck.nodes.quoting import printable
 STARTER_MODEL = '''\
 """A client retries a request over a lossy link until the server acknowledges it.
 
-Run `roamcheck check` on this file. Add `--set deduplicate=false` to get a counterexample.
+Run `roamcheck check --strict` on this file. Add `--set deduplicate=false` to get a counterexample.
 """
 
 from roamcheck import Network, Node
@@ -117,7 +117,7 @@ def init(file: str | None, example: str | None, algorithm: str | None) -> None:
         init_variant(file, algorithm)
         return
     write_new_file(file, STARTER_MODEL)
-    command = f"roamcheck check {shlex.quote(file)}"
+    command = f"roamcheck check {shlex.quote(file)} --strict"
     report.say(f"wrote {file}; check it, then introduce a bug and read the counterexample:")
     report.say(f"  {command}\n  {command} --set deduplicate=false")
 
@@ -151,17 +151,24 @@ def init_example(file: str | None, name: str) -> None:
     for path, text in texts.items():
         write_new_file(str(path), text)
     report.say(f"wrote {' and '.join(map(str, texts))}; check it:")
-    report.say(f"  roamcheck check {shlex.quote(str(target))}")
+    size = examples.SMALL_SIZES.get(source, "")
+    report.say(f"  roamcheck check {shlex.quote(str(target))} --strict{size}")
 
 
 def init_variant(file: str, algorithm: str) -> None:
-    from roamcheck.checker.pubsub.variants.starter import find_algorithm, starter, starter_base
+    from roamcheck.checker.pubsub.variants.starter import (
+        SCENARIO,
+        find_algorithm,
+        starter,
+        starter_base,
+    )
 
     module = find_algorithm(algorithm)
     write_new_file(file, starter(module))
     base = starter_base(module)
     option = f"--protocol {shlex.quote(file)}"
-    report.say(f"wrote {file}, a variant of {base}; edit it, then compare the two:")
+    report.say(f"wrote {file}, a variant of {base}; edit it, check it, and compare them:")
+    report.say(f"  roamcheck check {SCENARIO} {option} --strict")
     report.say(f"  roamcheck sweep bundled --protocol {base} {option} --out results")
     report.say("  roamcheck report results")
 

@@ -11,11 +11,13 @@ from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 
 # The base of a starter is the first of these that uses the algorithm.
 BASES = ("mft-pubsub", "mft-pubsub-r", "modular", "modular-2016", *PROTOCOLS)
+SCENARIO = "publisher-roams"  # each of those passes it in strict mode
 HEADER = '''\
 """A variant of {base}, with a copy of {module}. Edit any function below.
 
-Check it with `roamcheck check SCENARIO --protocol THIS_FILE.py`. A comment such as `l.16` gives
-the line of the pseudocode. `{module}.NAME` is the original function.
+Check it with `roamcheck check {scenario} --protocol THIS_FILE.py --strict`, or in any other
+scenario. A comment such as `l.16` gives the line of the pseudocode. `{module}.NAME` is the original
+function.
 """
 
 from __future__ import annotations
@@ -72,5 +74,6 @@ def starter(module: str) -> str:
         elif not isinstance(node, ast.Expr) and not lines[node.lineno - 1].startswith("NOT_MOD"):
             blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
     blocks.append(f'protocol = variant(\n    "{base}",\n    replace={{\n{"".join(pairs)}    }},\n)')
-    preamble = HEADER.format(base=base, module=module) + "".join(standard) + "\n" * bool(standard)
+    header = HEADER.format(base=base, module=module, scenario=SCENARIO)
+    preamble = header + "".join(standard) + "\n" * bool(standard)
     return "\n\n\n".join([preamble + "\n".join(sorted(imports)), *blocks]) + "\n"

@@ -13,6 +13,7 @@ def test_commands_suggested_by_init_pass_then_find_a_replayable_bug(args, tmp_pa
         return roamcheck(*shlex.split(line)[1:], cwd=tmp_path)
 
     _, *commands = roamcheck("init", *args, cwd=tmp_path).stdout.splitlines()
+    assert all("--strict" in command for command in commands)
     correct, buggy = map(run, commands)
     assert (correct.returncode, correct.stderr, buggy.returncode) == (0, "", 1)
     assert run(buggy.stdout.splitlines()[-1]).returncode == 0
@@ -47,6 +48,20 @@ def test_example_is_written_with_its_imports_and_can_be_checked(name, tmp_path):
     command = shlex.split(written.stdout.splitlines()[-1])[1:]
     assert roamcheck(*command, cwd=tmp_path).returncode == 0
     assert roamcheck("init", "--example", name, "again.py", cwd=tmp_path).returncode == 0
+
+
+@pytest.mark.parametrize(
+    "args",
+    [
+        "--example home_agent",
+        "--variant alg6",
+        pytest.param("--example frozen/raft", marks=pytest.mark.slow),
+    ],
+)
+def test_suggested_check_is_strict_and_passes(args, tmp_path):
+    command = roamcheck("init", *args.split(), cwd=tmp_path).stdout.splitlines()[1].split()
+    assert "--strict" in command
+    assert roamcheck(*command[1:], cwd=tmp_path).returncode == 0
 
 
 def test_examples_are_listed_within_80_columns():

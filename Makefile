@@ -1,13 +1,15 @@
 # make demo               set up .venv and check one scenario
 # make sweep              enumerate and draw scenarios, check them on Spark, write one report; your variant: PROTOCOL=mine.py
 # make check              lint, types and the fast tests
-# make check-integration  the slower tests: Spark, browser, proofs, mutants, documented commands; then check-newest
+# make check-integration  the slower tests: Spark, browser, proofs, documented commands, samples of the long tables; then check-newest
 # make check-newest       the tests of the extension, nodes and guards on the newest supported Python, which is installed if it is missing
-# make check-all          both, and the long sweeps
+# make check-all          both, with every row of every table and the long sweeps
 # make bench              time whole commands beside Spin and a naive BFS; options: ARGS='--help'
 # make docs               build the documentation in build/site; a broken link is an error
 # make install            reinstall
 # make clean              remove the environment, builds and caches
+#
+# A missing Chromium or newest Python is a failure, unless it is named: ROAMCHECK_SKIP=chromium,newest-python
 #
 # The environment is .venv, made with $(PYTHON). The strict editable install links single files, so that type checkers find them; a new
 # or removed file needs the install again, which happens by itself: the stamps depend on pyproject.toml and on the list of source files.
@@ -97,19 +99,26 @@ NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
 NEWEST_TESTS := tests/native tests/nodes tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
+NEWEST_MARKS := not slow
+comma := ,
 
-# A failed compilation does not fail the installation, so it is not skipped: tests/native reports it. Optimizing would take longer than it saves.
+# A failed compilation does not fail the installation: tests/native reports it. Optimizing would take longer than it saves.
 check-newest:
+ifneq ($(filter newest-python,$(subst $(comma), ,$(ROAMCHECK_SKIP))),)
+	@echo 'The tests on Python $(NEWEST_PYTHON) are skipped: ROAMCHECK_SKIP names newest-python.'
+else
 	@mkdir -p $(VENV)
-	@if { bash .ci/install-python $(NEWEST_PYTHON) '$(NEWEST)' && \
+	@{ bash .ci/install-python $(NEWEST_PYTHON) '$(NEWEST)' && \
 		CFLAGS=-O0 '$(NEWEST)/bin/python' -m pip --disable-pip-version-check --quiet install --config-settings editable_mode=strict --editable . \
-		setuptools Cython $$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1; \
-	then '$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup $(NEWEST_TESTS); \
-	else echo "The tests on Python $(NEWEST_PYTHON) are skipped: $$(tail -n 1 '$(NEWEST).log'); see $(VENV)/python$(NEWEST_PYTHON).log"; fi
+		setuptools Cython $$('$(NEWEST)/bin/python' -c '$(NEWEST_TOOLS)'); } > '$(NEWEST).log' 2>&1 || \
+	{ echo "Cannot test on Python $(NEWEST_PYTHON): $$(tail -n 1 '$(NEWEST).log')"; \
+		echo 'See $(VENV)/python$(NEWEST_PYTHON).log. To go without these tests, set ROAMCHECK_SKIP=newest-python.'; exit 1; } >&2
+	'$(NEWEST)/bin/python' -m pytest -n auto --maxprocesses 8 --dist loadgroup -m '$(NEWEST_MARKS)' $(NEWEST_TESTS)
+endif
 
 check-all: lint types
 	$(PYTEST) -m '' --hypothesis-profile random
-	@$(MAKE) --no-print-directory check-newest
+	@$(MAKE) --no-print-directory check-newest NEWEST_MARKS=
 
 lint: $(VENV)/installed-for-work
 	$(BIN)/ruff check

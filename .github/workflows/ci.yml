@@ -11,7 +11,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
@@ -24,6 +24,8 @@ jobs:
           cache: pip
           cache-dependency-path: pyproject.toml
       - run: bash .ci/run
+        env:
+          ROAMCHECK_SKIP: newest-python # it has its own row in the matrix
 
   wheels:
     runs-on: ${{ matrix.os }}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import threading
@@ -19,16 +20,20 @@ from roamcheck.checker.storage.files import write_text
 from support.fault_traces import eventful_trace
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)
-playwright = pytest.importorskip("playwright.sync_api", reason="playwright is not installed")
+SKIPPED = os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split()
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.skipif(CHROMIUM is None, reason="no Chromium is on the path"),
+    pytest.mark.skipif("chromium" in SKIPPED, reason="ROAMCHECK_SKIP names chromium"),
 ]
 
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
-    with playwright.sync_playwright() as driver:
+    from playwright.sync_api import sync_playwright
+
+    if CHROMIUM is None:
+        pytest.fail("no Chromium is on the PATH; install it, or set ROAMCHECK_SKIP=chromium")
+    with sync_playwright() as driver:
         chromium = driver.chromium.launch(executable_path=CHROMIUM)
         yield chromium
         chromium.close()

@@ -1,10 +1,12 @@
-"""Signal handlers, Hypothesis profiles, engines and Spark servers for the whole suite."""
+"""Signal handlers, samples, Hypothesis profiles, engines and Spark servers for the whole suite."""
 
 import gc
 import signal
 
 import pytest
 from hypothesis import settings
+
+from support.sampling import assign_tiers
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -75,6 +77,17 @@ def connect_url(tmp_path_factory):
         yield url
 
 
-def pytest_collection_finish():
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
     """Exempt the imported modules and collected tests from garbage collection, which saves time."""
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m and -k select
+def pytest_collection_modifyitems(items):
+    assign_tiers(items)

@@ -141,12 +141,14 @@ def sample():
 
 
 @pytest.mark.parametrize(("key", "engine"), list(sample()), indirect=["engine"])
+@pytest.mark.sample(fast=6)
 def test_one_configuration_per_scenario_gives_the_stored_state_counts(key, engine):
     assert_agreement([key], engine=engine, reduce=False)
 
 
 @pytest.mark.parametrize("engine", FAST, indirect=True)
 @pytest.mark.parametrize("example", NETWORKS)
+@pytest.mark.sample(fast=3)
 def test_example_network_gives_the_stored_state_counts_and_verdicts(example, engine):
     file, *params = example.split()
     options = [f"--set={param}" for param in params] + ["--engine", engine, "--no-reduction"]

@@ -199,6 +199,7 @@ def test_retry_example_violates_at_most_once_unless_its_state_is_durable() -> No
     assert check(load(model, params={"durable": True})).ok
 
 
+@pytest.mark.integration
 def test_documented_scenarios_are_valid(tmp_path):
     page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
     blocks = [text for kind, text in page if kind == "toml"]

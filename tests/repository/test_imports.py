@@ -4,6 +4,7 @@ The rules inspect syntax trees, so an import inside a function counts too.
 """
 
 import ast
+import gc
 import re
 import subprocess
 import sys
@@ -185,6 +186,15 @@ RULES: tuple[Callable[[str, ast.AST], Iterator[str]], ...] = (
 # ---- The repository follows the rules ------------------------------------------------------------
 
 
+@pytest.fixture(scope="module", autouse=True)
+def no_collections() -> Iterator[None]:
+    """The syntax trees are millions of objects, which every full collection would visit."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
+
+
 @cache
 def sources() -> dict[str, ast.AST]:
     files = sorted(path for layer in LAYERS for path in (ROOT / layer).rglob("*.py"))
@@ -197,6 +207,7 @@ def sources() -> dict[str, ast.AST]:
 
 @pytest.mark.xdist_group("sources")
 @pytest.mark.parametrize("rule", RULES)
+@pytest.mark.sample(fast=None)
 def test_source_files_follow_each_architecture_rule(
     rule: Callable[[str, ast.AST], Iterator[str]],
 ) -> None:
@@ -217,6 +228,7 @@ def test_there_are_no_import_cycles() -> None:
 
 @pytest.mark.parametrize("library", IMPORTED_IN)
 @pytest.mark.xdist_group("sources")
+@pytest.mark.sample(fast=None)
 def test_third_party_library_is_imported_only_by_its_designated_packages(library: str) -> None:
     importers = [
         file
@@ -242,6 +254,7 @@ def test_cli_does_not_import_heavy_libraries_at_startup() -> None:
     )
 
 
+@pytest.mark.xdist_group("sources")
 def test_no_folder_has_too_many_modules_to_survey() -> None:
     sizes = Counter(package_of(file) for file in sources())
     assert {name for name, size in sizes.items() if size > MAX_MODULES_PER_FOLDER} == set()

@@ -143,6 +143,7 @@ def test_interactive_replay_reads_piped_input_to_the_end(trace_file: Path, typed
         assert "deliver(b4, b1) can fire" in out
 
 
+@pytest.mark.integration
 def test_interactive_replay_honours_step_flag_and_rejects_json_flag(trace_file: Path) -> None:
     assert "[3/9] " in run_replay(trace_file, "--interactive", "--step", "3")[1]
     code, out, err = run_replay(trace_file, "--interactive", "--json", "-", typed=b"n\n")

@@ -565,6 +565,7 @@ def test_step_that_accesses_an_undeclared_state_variable_is_rejected(act: Any) -
 
 @examples(100)
 @given(random_models.models())
+@pytest.mark.integration
 def test_reference_engine_matches_naive_search(model: Model) -> None:
     exploration, graph = explore(model), naive.explore(model)
     fair, unfair, waiting = naive.cycles(model, graph)
@@ -636,6 +637,7 @@ def test_long_cycle_is_found_with_linear_work() -> None:
     assert len(visited) < 5 * size
 
 
+@pytest.mark.integration
 def test_search_result_does_not_depend_on_the_hash_seed() -> None:
     environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])}
     outputs = {

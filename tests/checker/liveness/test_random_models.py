@@ -223,6 +223,7 @@ def test_eventually_always_matches_naive_oracle(model: Model) -> None:
 
 @examples(100)
 @given(models())
+@pytest.mark.integration
 def test_counterexamples_replay_and_lassos_close(model: Model) -> None:
     for verdict in auto.explore(model).verdicts.values():
         if isinstance(verdict, Violated | Reachable):

@@ -115,6 +115,7 @@ def test_log_validation_leaves_a_node_without_a_log_unconstrained(logs: Write) -
     assert validate(folder)[0] == 0
 
 
+@pytest.mark.integration
 def test_log_rejection_names_the_assumption_that_the_network_breaks(logs: Write) -> None:
     returned = {"do": "returned", "from": "b3", "message": LOGS["b3"][1]["message"]}
     b1 = [*LOGS["b1"][:3], returned, LOGS["b1"][3]]

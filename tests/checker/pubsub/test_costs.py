@@ -262,6 +262,7 @@ def test_cost_option_reports_reaching_the_state_limit() -> None:
         ("client-migration", "--client-links", "instant"),
     ],
 )
+@pytest.mark.integration
 def test_cost_option_rejects_incompatible_options_in_one_line(args: tuple[str, ...]) -> None:
     process = check(*args)
     assert process.returncode == 2

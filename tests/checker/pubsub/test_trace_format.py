@@ -408,6 +408,7 @@ def parse_or_reject(text: str) -> ScenarioRecording | None:
 
 
 @given(st.text(max_size=200))
+@pytest.mark.integration
 def test_trace_parser_rejects_arbitrary_text_with_a_one_line_error(text: str) -> None:
     assert parse_or_reject(text) is None
     assert parse_or_reject(f'{{"format": "{FORMAT}", "scenario": {text}}}') is None

@@ -87,6 +87,7 @@ def test_report_of_a_file_uri_writes_replayable_traces_without_java(network, tmp
     assert roamcheck(*command).returncode == 0
 
 
+@pytest.mark.integration
 def test_exception_is_counted_among_all_combinations_and_replays(tmp_path):
     model = MODEL.replace("self.count + 1", "self.count + 1 // (message != 1)")
     (tmp_path / "failing.py").write_text(model, encoding="utf-8")
@@ -108,6 +109,7 @@ def test_exception_is_counted_among_all_combinations_and_replays(tmp_path):
     )
 
 
+@pytest.mark.integration
 def test_report_counts_a_retried_job_once(network, tmp_path):
     store = LocalStore(shutil.copytree(network, tmp_path / "out"))
     failures = [row | {"error": "lost", "outcome": "error", "attempt": 0} for row in store.rows()]

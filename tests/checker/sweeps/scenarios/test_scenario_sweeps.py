@@ -170,6 +170,7 @@ def test_sweep_job_id_depends_only_on_configuration_and_limits() -> None:
     assert len(keys("a") & keys("a", examples=21)) == 1
 
 
+@pytest.mark.integration
 def test_sweep_chunks_hold_every_job_once_and_the_costly_ones_come_first() -> None:
     jobs = make_jobs(load_sources(["bundled"]), AXES)
     chunks = make_chunks(jobs, 6)

@@ -36,6 +36,7 @@ def count_agreeing(seeds, max_states, generate=random_network, **options):
     return count
 
 
+@pytest.mark.integration
 def test_small_networks_agree_with_the_oracle():
     assert count_agreeing(range(10, 20), max_states=60) >= 2
 

@@ -16,8 +16,8 @@ HEADER = '''\
 """A variant of {base}, with a copy of {module}. Edit any function below.
 
 Check it with `roamcheck check {scenario} --protocol THIS_FILE.py --strict`, or in any other
-scenario. A comment such as `l.16` gives the line of the pseudocode. `{module}.NAME` is the original
-function.
+scenario. A comment such as `l.16` gives the line of the pseudocode.
+`{module}.NAME` is the original function.
 """
 
 from __future__ import annotations

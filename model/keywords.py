@@ -7,10 +7,12 @@ import sys
 from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from functools import wraps
-from inspect import get_annotations
+from inspect import get_annotations, signature
 from operator import attrgetter
 from types import FrameType
 from typing import Any, TypeVar
+
+from roamcheck.nodes.analysis.determinism import is_generated
 
 Class = TypeVar("Class", bound=type)
 
@@ -23,10 +25,11 @@ def renamed_fields(
     `synonyms` maps what other tools call a field to its name here. They only improve the error.
     """
 
-    def decorate(cls: Class) -> Class:
-        init = vars(cls)["__init__"]
+    def translating(cls: type[Any]) -> Callable[..., None]:
+        """Return the generated `__init__` of a dataclass, extended to the former keywords."""
+        init = cls.__init__
         names = [field.name for field in dataclasses.fields(cls)]
-        known = frozenset(names)
+        known = frozenset(signature(init).parameters)
 
         @wraps(init)
         def translate(self: object, *args: Any, **keywords: Any) -> None:
@@ -47,18 +50,42 @@ def renamed_fields(
                 keywords[name] = keywords.pop(word)
             init(self, *args, **keywords)
 
-        def refuse_former_fields(subclass: type) -> None:
-            # Such a field would hide the alias, and nothing would read it.
-            for word in get_annotations(subclass).keys() & former.keys():
-                raise TypeError(f"{subclass.__name__}.{word} would be ignored; use {former[word]}")
+        return translate
 
-        cls.__init__ = translate  # type: ignore[misc]
-        cls.__init_subclass__ = classmethod(refuse_former_fields)  # type: ignore[assignment]
-        for old, new in former.items():
-            setattr(cls, old, property(attrgetter(new)))
+    def new(subclass: type[Any], *args: object, **keywords: object) -> object:
+        # No hook runs after `@dataclass` has given a subclass its own `__init__`.
+        for base in subclass.__mro__:
+            code = getattr(vars(base).get("__init__"), "__code__", None)
+            if code is not None and is_generated(code) and hasattr(base, next(iter(former))):
+                base.__init__ = translating(base)  # type: ignore[misc]
+        return object.__new__(subclass)
+
+    def rename_fields(subclass: Any) -> None:
+        """Turn each field with a former name into the current one, before `@dataclass` sees it."""
+        annotations = get_annotations(subclass)
+        for word in annotations.keys() & former.keys():
+            if former[word] in annotations:
+                raise TypeError(f"{subclass.__name__} has both {former[word]} and {word}; keep one")
+            if word in vars(subclass):
+                setattr(subclass, former[word], vars(subclass)[word])
+                delattr(subclass, word)
+        subclass.__annotations__ = {former.get(n, n): kind for n, kind in annotations.items()}
+        if subclass.__new__ is object.__new__:
+            subclass.__new__ = staticmethod(new)
+
+    def decorate(cls: Class) -> Class:
+        cls.__init__ = translating(cls)  # type: ignore[misc]
+        cls.__init_subclass__ = classmethod(rename_fields)  # type: ignore[assignment]
+        for old, current in former.items():
+            setattr(cls, old, alias(current))
         return cls
 
     return decorate
+
+
+def alias(name: str) -> property:
+    """Return another name for a field. `__post_init__` may set it with `object.__setattr__`."""
+    return property(attrgetter(name), lambda self, value: object.__setattr__(self, name, value))
 
 
 def being_replaced(caller: FrameType) -> object:

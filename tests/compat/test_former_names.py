@@ -1,7 +1,7 @@
 """The names of release 0.2.0 mean the same as the current ones."""
 
 import pickle
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, field, fields, replace
 
 import pytest
 
@@ -134,8 +134,32 @@ def test_a_move_still_reads_a_node_called_environment():
     assert check(Network({"environment": Relay(), "b": Relay()}, moves=[move], ground=0)).ok
 
 
-def test_subclass_cannot_hide_a_keyword_behind_a_field_of_its_former_name():
-    with pytest.raises(TypeError, match="would be ignored; use eventually_always"):
+@dataclass(frozen=True)
+class MustEnd(Network):
+    rests: bool = True
+    at_last: tuple = field(default_factory=tuple)
+    owner: str = "me"
 
-        class Mine(Network):
-            at_last: tuple = ()
+
+def test_subclass_changes_a_default_by_its_former_name():
+    assert MustEnd(NODES).terminates is MustEnd(NODES).rests is True
+    assert check(MustEnd(NODES))["terminates"].ok
+
+
+def test_subclass_takes_both_names_of_every_keyword():
+    network = MustEnd(NODES, rests=False, early=2, owner="you")
+    assert (network.terminates, network.early_timeouts, network.owner) == (False, 2, "you")
+    assert not MustEnd(NODES, terminates=False).rests
+    assert replace(network, rests=True).terminates
+
+
+def test_subclass_sets_a_former_name_in_its_own_methods():
+    class Mine(MustEnd):
+        def __init__(self, early):
+            super().__init__(NODES, early=early + 1)
+
+        def __post_init__(self):
+            super().__post_init__()
+            object.__setattr__(self, "rests", False)
+
+    assert (Mine(early=1).early_timeouts, Mine(early=1).terminates) == (2, False)

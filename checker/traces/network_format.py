@@ -87,11 +87,10 @@ class NetworkRecording(Recording):
             portable = self.inputs["portable_digests"]
             return number < len(portable) and portable[number] == portable_digest(state)
         exact = self.inputs.get("exact_digests") or ()
+        if number < len(exact) and "python" not in self.inputs:  # written by release 0.2
+            return former_digests(state) == (exact[number], self.stored_digest(number))
         if number < len(exact):
-            # Release 0.2 wrote no "python", and missed some state, such as a datetime's fold.
-            encode = canonical if "python" in self.inputs else former_canonical
-            is_exact = exact[number] == short_hash(encode(without_origin(state)))
-            return is_exact and super().has_state(number, state)
+            return exact[number] == exact_digest(state) and super().has_state(number, state)
         as_stored = short_hash(self.text_by_equality(without_origin(state)).encode())
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
@@ -132,6 +131,26 @@ def state_digest(state: State) -> str:
 def exact_digest(state: State) -> str:
     """Return a digest of the state's types and structure."""
     return short_hash(canonical(without_origin(state)))
+
+
+def former_digests(state: State) -> tuple[str, str]:
+    """Return `exact_digest` and `state_digest` as release 0.2 computed them.
+
+    It missed some state, such as a datetime's fold, and that an array is read-only.
+    """
+    state = without_origin(state)
+    encoding = former_canonical(state)
+
+    def text(value: Any) -> str:
+        nonlocal encoding
+        if not isinstance(value, Digested):
+            return digest_text(value, text)
+        former = value.former_digest()
+        encoding = encoding.replace(value.digest.encode(), former.encode())
+        return former
+
+    stored = short_hash(text(state).encode())
+    return short_hash(encoding), stored
 
 
 def portable_digest(state: State) -> str:

@@ -22,13 +22,22 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised, as_pair
+from roamcheck.nodes.values.forms import digest, former_form
 from roamcheck.nodes.values.freezing import Form, freeze
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from .calls import NodeFailure
-from .table import LocalState, LocalStateTable, Transition, call_key, node_paths, observes_sends
+from .table import (
+    LocalState,
+    LocalStateTable,
+    Transition,
+    call_key,
+    freeze_node,
+    node_paths,
+    observes_sends,
+)
 
 KEEPS_ORDER = "dict order of "  # with a class name, a key of the branch limits
 MAX_TEXT_LENGTH = 400
@@ -86,6 +95,15 @@ class MergedSnapshot(Snapshot):
         state = self.variants[0]
         attributes = portable_digest(state.form, state.definition.references)
         return repr((attributes, state.timers, self.has_failed))
+
+    def former_digest(self) -> str:
+        state = self.variants[0]
+        form = state.form
+        if former_form(form) == form:
+            return self.digest
+        if self.is_merged:
+            form = freeze_node(state.definition, state.restore(), unordered=True).form
+        return digest((former_form(form), state.context)) + "!" * self.has_failed
 
     def constructor_arguments(self) -> Any:
         return unpack(self.variants[0].definition.arguments)

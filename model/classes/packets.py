@@ -7,6 +7,7 @@ from enum import Enum
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.forms import former_form
 from roamcheck.nodes.values.freezing import Form, UnsupportedState, digest, freeze
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.references import References
@@ -33,6 +34,9 @@ class FrozenPacket(Packet):
         from roamcheck.nodes.values.portable import portable_digest  # only traces need it
 
         return portable_digest(self.form, self.references)
+
+    def former_digest(self) -> str:
+        return digest(former_form(self.form))
 
     def frozen(self) -> tuple[Form, References]:
         return self.form, self.references

@@ -30,6 +30,10 @@ class Digested:
         """Return a coarser digest that is the same in every version of Python."""
         return self.digest
 
+    def former_digest(self) -> str:
+        """Return the digest as release 0.2 computed it, for stored traces."""
+        return self.digest
+
     def frozen(self) -> tuple[Any, Any] | None:
         """Return the value's form and the `References` that resolve its names, for display."""
         return None

@@ -23,7 +23,7 @@ from .loading.network_builder import ChangeScale
 from .options import EngineOptions
 from .refinement import Refinement
 from .result import PropertyResult, Result
-from .system import ExcludeFailure, ModelBuilder, System
+from .system import ExcludeFailure, ModelBuilder, OtherMeaning, System
 from .traces.early import Announcer, EarlyViolation, ViolationListener
 from .traces.kept import aborted_search, casts_doubt, with_findings
 from .traces.replay import build_trace
@@ -107,7 +107,34 @@ def check_system(
         result = diagnostician.explained(check.run())
     else:
         result = check.run()
+    for meaning in builder.other_meanings():
+        result = compared(result, meaning, options)
     return result.strict() if options.strict else result
+
+
+def compared(result: Result, meaning: OtherMeaning, options: EngineOptions) -> Result:
+    """Check the other meaning of an ambiguous property, and warn unless its verdict is the same."""
+    own = result.properties.get(meaning.name)
+    if own is None or own.undecided or result.stats.interrupted:
+        return result
+    options = replace(options, checkpoint=None, resume=False, audit=0)
+    verb = "might"
+    try:
+        second = Check(meaning.system.builder(), result.engine, options, progress=None).run()
+    except KeyboardInterrupt as cause:
+        return stopped_by(result, cause)
+    except (MemoryError, RoamcheckError):  # of a model that the user may never have meant
+        pass
+    else:
+        if second.stats.interrupted:
+            return stopped_by(result, KeyboardInterrupt())
+        if not (other := second[meaning.name]).undecided:
+            if other.failed == own.failed:
+                return result
+            verb = "would"
+    verdict = "hold" if own.failed else "be violated"
+    warning = Caveat(f"{meaning.name} {verb} {verdict} if {meaning.condition}; {meaning.advice}")
+    return replace(result, warnings=(*result.warnings, warning))
 
 
 @dataclass
@@ -203,6 +230,9 @@ class Check:
         if error is None:
             # The audit needs the tables and memoized calls, which go when this method returns.
             result = audited(result, self.builder, next(iter(searches), None), self.options.audit)
+            # On live objects, the audit may have changed what the search left alone.
+            later = (text for text in self.builder.doubts() if text not in result.warnings)
+            result = replace(result, warnings=(*result.warnings, *later))
             is_final = result.stats.interrupted or result.exit_code is ExitCode.DISAGREES
             if not is_final and (scale := self.next_scale(latest)) is not None:
                 self.restart(scale, result)

@@ -21,7 +21,7 @@ from .traces.trace import Trace
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import NO_EXCEPTION, format_error, original
 from .verdicts.stats import Stats
-from .verdicts.unreached import Caveat, DroppedDial, Unreached, unreached_lines
+from .verdicts.unreached import Caveat, CaveatForGoals, DroppedDial, Unreached, unreached_lines
 from .verdicts.verdict import (
     Holds,
     HoldsWithin,
@@ -342,6 +342,9 @@ class Result:
             name: prop.doubted(f"strict: {prop.reason}") if prop.ok and prop.reason else prop
             for name, prop in self.properties.items()
         }
+        if doubt := next((w for w in self.warnings if isinstance(w, CaveatForGoals)), None):
+            goals = [n for n, prop in properties.items() if isinstance(prop.verdict, Reachable)]
+            properties |= {name: properties[name].doubted(f"strict: {doubt}") for name in goals}
         result = replace(self, properties=properties)
         caveat = next((text for text in self.warnings if isinstance(text, Caveat)), None)
         return result if caveat is None else result.doubted(f"strict: {caveat}")

@@ -206,6 +206,16 @@ class System(ABC):
     def deployment(self) -> Deployment: ...
 
 
+@dataclass(frozen=True)
+class OtherMeaning:
+    """A `system` in which the property `name` means what it would if `condition` were true."""
+
+    name: str
+    system: System
+    condition: str
+    advice: str
+
+
 class ModelBuilder(ABC):
     """Compiles a system for one command, and keeps what that command's searches learn about it.
 
@@ -273,6 +283,14 @@ class ModelBuilder(ABC):
 
     def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
         """Yield the code and the faults that a complete search did not exercise."""
+        return iter(())
+
+    def doubts(self) -> Iterator[str]:
+        """Yield those `warnings` that any further call of the user's code may add to."""
+        return iter(())
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        """Yield what else the author of each ambiguous property may have meant."""
         return iter(())
 
     def has_skipped_orders(self) -> bool:

@@ -24,7 +24,7 @@ from types import (
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
 from .errors import ModelError
-from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method
+from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, never_called
 from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
@@ -244,6 +244,9 @@ class Effects(ABC):
         else:
             self.sends.append(Send(to, self.pack(message), connection))
 
+    def warn(self, text: str) -> None:  # noqa: B027
+        """Note something that may be a mistake. Only a search reports it."""
+
     def refuse(self, reason: str) -> NoReturn:
         """Raise ModelError, and keep the reason in case the handler catches the exception."""
         self.refusal = self.refusal or reason
@@ -311,8 +314,8 @@ def names_attributes(value: object, stored: Collection[str]) -> bool:
     return any(isinstance(name, str) and name in stored for name in names)
 
 
-def require_declared_handlers(effects: Effects, node: Node) -> None:
-    """Refuse a handler that only the instance has: its class decides which events a node gets."""
+def note_stored_handlers(effects: Effects, node: Node) -> None:
+    """Warn of a handler that only the instance has: its class decides which events a node gets."""
     stored = vars(node)
     if HANDLER_NAMES.isdisjoint(stored):
         return
@@ -320,10 +323,7 @@ def require_declared_handlers(effects: Effects, node: Node) -> None:
         if has_method(type(node), event) or not callable(stored[event]):
             continue
         if fits_handler(stored[event], event, is_bound=True):
-            effects.refuse(
-                f"self.{event} is never called as a handler, because {type(node).__name__} has no"
-                f" method `{event}`; write one, or give the attribute another name"
-            )
+            effects.warn(never_called(type(node), event, "a field"))
 
 
 def require_plain_method(effects: Effects, result: object) -> None:
@@ -358,7 +358,7 @@ def initialize(
     before = attributes(node)
     lost = before.keys() - {"name", "durable", *kind.durable}
     if names_attributes(before.get("durable"), lost):
-        effects.refuse(f"self.durable has no effect; set durable in the body of {kind.__name__}")
+        effects.warn(f"self.durable has no effect; set durable in the body of {kind.__name__}")
     for name in before.keys() - vars(node).keys():  # __slots__
         object.__delattr__(node, name)
     # A crash loses all attributes and timers. The durable attributes are put back below.
@@ -374,7 +374,7 @@ def initialize(
     )
     result = node._construct(effects, run_init, crashed=before or None)
     require_plain_method(effects, result)
-    require_declared_handlers(effects, node)
+    note_stored_handlers(effects, node)
     initial = attributes(node)
     for name in kind.durable:
         if name not in initial:
@@ -401,7 +401,7 @@ def run_handler(
         effects.timers.pop(arguments[0], None)  # a timer fires once
     effects.running = tuple(effects.timers)
     result = with_effects(effects, event, handler, *arguments)
-    require_declared_handlers(effects, node)
+    note_stored_handlers(effects, node)
     if result is not None and result is not LATER:
         require_plain_method(effects, result)
         effects.refuse("returns a value: change self and call self.send; return None or LATER")

@@ -53,6 +53,14 @@ MAY_DEFER: Final = ("receive", "timeout", "act")  # only these may return LATER
 MAY_BRANCH: Final = ("start", "receive", "timeout", "act")  # these may have several outcomes
 
 
+def never_called(kind: type, event: str, description: str) -> str:
+    """Return the message for an attribute that has a handler's name, but is no method."""
+    return (
+        f"{kind.__name__}.{event} is {description}, so it is never called as a handler;"
+        f" write {handler_header(event)}, and give data another name"
+    )
+
+
 def handler_header(event: str) -> str:
     """Return how a handler's definition begins, such as "def timeout(self, name)"."""
     parameters = ", ".join(filter(None, ("self", HANDLERS.get(event, "..."))))

@@ -48,13 +48,13 @@ from typing import Any, ClassVar, TypeAlias, TypeVar
 from .class_node import has_handler
 from .errors import ModelError
 from .guards.lint import has_actions, is_callable_as, missing_returns, misspelled_handlers
-from .guards.mutation import MutationGuard
+from .guards.mutation import MutationGuard, warn
 from .handlers import (
     ACTION_PARAMETERS,
     MAY_DEFER,
     REQUIRED_HANDLERS,
-    handler_header,
     handler_outcomes,
+    never_called,
 )
 from .handlers import METHODS as METHODS
 from .outcomes import LATER as LATER
@@ -157,7 +157,7 @@ class NodeState:
             if event in REQUIRED_HANDLERS:
                 kind = node_class(before).__name__
                 raise ModelError(f"{where}: {kind} has no method `{event}`; write one")
-            require_no_stored_handler(where, before)
+            note_stored_handler(where, before)
             return ((self, ()),)
         outcomes: list[tuple[NodeState, tuple[Any, ...]]] = []
         # Sends to unlinked peers call `returned` one by one, so their mutual order is observable.
@@ -251,15 +251,12 @@ def unmarked(value: Any) -> Any:
     return NodeState(value.node, value.links, value.up).with_clocks(value.clocks)
 
 
-def require_no_stored_handler(call: HandlerCall, node: Any) -> None:
-    """Refuse an event whose handler a frozen node has come to hold in a field."""
+def note_stored_handler(call: HandlerCall, node: Any) -> None:
+    """Warn of an event whose handler a frozen node has come to hold in a field."""
     kind = type(node)
     fields = getattr(kind, "__dataclass_fields__", None) or getattr(kind, "_fields", ())
     if call.event in fields and is_callable_as(getattr(node, call.event, None), call.event):
-        raise ModelError(
-            f"{kind.__name__}.{call.event} is a field, so it is never called as a handler; write"
-            f" {handler_header(call.event)}, and give the field another name"
-        )
+        warn(never_called(kind, call.event, "a field"))
 
 
 def node_outcomes(call: HandlerCall, node: Any, order: SendOrder) -> list[Outcome]:

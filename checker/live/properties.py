@@ -17,6 +17,7 @@ from roamcheck.model.compiler.properties import (
     call_on_copies,
     call_property,
     function_label,
+    has_repeats,
     required_parameters,
 )
 from roamcheck.model.interface import PropertyKind
@@ -74,11 +75,6 @@ class DirectProperty:
             for name, annotation in function.parameters.items():
                 if annotation is not None and name != "net" and name not in layout.nodes:
                     self.ranging.setdefault(name, []).append(annotation)
-        # A function's own parameters get distinct nodes. A trigger and its response may share one.
-        self.groups = [
-            [position for position, name in enumerate(self.ranging) if name in function.parameters]
-            for function in self.functions
-        ]
         self.known: dict[tuple[type, ...], list[list[BoundCall]]] = {}  # by the nodes' classes
         self.calls: dict[Hashable, BoundCall] = {}  # by function and node names
 
@@ -137,11 +133,7 @@ class DirectProperty:
             [name for name, actual in nodes if all(issubclass(actual, kind) for kind in kinds)]
             for kinds in self.ranging.values()
         ]
-        return {
-            chosen
-            for chosen in product(*options)
-            if all(len({chosen[n] for n in group}) == len(group) for group in self.groups)
-        }
+        return {chosen for chosen in product(*options) if not has_repeats(chosen)}
 
     def bind(self, function: Function, chosen: dict[str, str]) -> BoundCall:
         """Return a function's call for a choice of nodes. Choices that agree on it share it."""

@@ -26,6 +26,7 @@ from roamcheck.model import formats
 from roamcheck.model.compiler.faults.connections import LANES
 from roamcheck.model.compiler.faults.ticks import TICK_DIVIDES, Scale
 from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
+from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
@@ -328,6 +329,8 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         learned += [KEEPS_ORDER + name for name in ordered_classes or ()]
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
     system = system.with_branch_limits(clock_limits(inputs.get("clocks") or {}))
+    if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
+        system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
     if lanes := inputs.get("lanes"):
         system = system.with_branch_limits({LANES: lanes})
     return system.with_branch_limits(dict.fromkeys(learned, 1))

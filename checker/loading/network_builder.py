@@ -22,9 +22,9 @@ from roamcheck.checker.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
 from roamcheck.checker.live.networks import NetworkExecutor
-from roamcheck.checker.system import ExcludeFailure, ModelBuilder, System, T
+from roamcheck.checker.system import ExcludeFailure, ModelBuilder, OtherMeaning, System, T
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
-from roamcheck.checker.verdicts.unreached import Caveat, Unreached
+from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.cut_offs import CutOffs
@@ -33,7 +33,9 @@ from roamcheck.model.compiler.faults.ticks import MAY_WIDEN, Scale, scale_of
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.compiler.properties import (
+    ambiguous_pairs,
     compile_constraint,
     compile_properties,
     function_label,
@@ -59,7 +61,7 @@ from roamcheck.nodes.violation import Violation
 
 from .libraries import library_hashes
 from .network_unreached import SearchGaps, missed_lines
-from .network_warnings import network_warnings
+from .network_warnings import as_caveat, network_warnings
 from .survey import survey
 
 if TYPE_CHECKING:
@@ -87,6 +89,7 @@ class BuildableNetwork(System):
     excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
     # Why `Network.symmetric` is not used; None if it is.
     symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
+    pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
 
     @property
     def scale(self) -> Scale | None:
@@ -217,6 +220,7 @@ class NetworkBuilder(ModelBuilder):
         if self.model is None or self.compiler is None:
             self.compiler = self.new_compiler()
             self.compiler.guards = self.guards
+            self.compiler.pairing = system.pairing
             self.compiler.recorder = self.recorder
             # An excluded exception prunes steps like a bound, but is reported as a violation.
             if self.recorder and is_bounded(system.network) and not system.excluded_failures:
@@ -280,9 +284,11 @@ class NetworkBuilder(ModelBuilder):
 
     def verify(self) -> None:
         """Finish the deferred checks of the user's code. Raises ModelError or RebuildModel."""
-        if self.lowering is not None:
+        if self.lowering is None:
+            self.guards.verify()
+        else:
             recorded(self.recorder, self.lowering.verify)  # it may run handlers
-        self.guards.verify()
+            self.guards.verify(self.lowering.nodes.guards)
 
     def merge_dict_orders(self, merges: bool) -> None:
         """Choose whether states of class nodes that differ only in dict order count as one."""
@@ -328,8 +334,23 @@ class NetworkBuilder(ModelBuilder):
 
     def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
         yield from self.system.symmetry_notes()
-        yield from map(Caveat, self.guards.warnings())
+        yield from map(as_caveat, self.guards.warnings())
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
+
+    def doubts(self) -> Iterator[str]:
+        self.verify()
+        class_guards = [] if self.lowering is None else [self.lowering.nodes.guards]
+        for guards in (*class_guards, *self.guards.in_use()):
+            yield from map(as_caveat, guards.doubts())
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        for name, old, new in ambiguous_pairs(self.compiler) if self.compiler else ():
+            yield OtherMeaning(
+                name,
+                system=replace(self.system, pairing=Pairing.SAME, selected=(name,)),
+                condition=f"{old!r} and {new!r} were one node instead of two",
+                advice="to mean one, use one name; to mean two, give the response both",
+            )
 
     def has_skipped_orders(self) -> bool:
         warnings = [*self.guards.warnings()]

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.liveness.properties import LIVENESS
 from roamcheck.checker.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.unreached import Caveat, DroppedDial
+from roamcheck.checker.verdicts.unreached import Caveat, CaveatForGoals, DroppedDial
 from roamcheck.checker.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT
 from roamcheck.model.compiler.properties import (
-    doubtful_pairs,
+    misplaced_step_properties,
     partially_applied_properties,
     unseen_inputs,
 )
@@ -24,6 +24,7 @@ from roamcheck.model.compiler.validation import combination_errors
 from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, StepKind
 from roamcheck.model.network import Network
+from roamcheck.nodes.guards.trial import Doubt
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -51,14 +52,16 @@ def network_warnings(
         yield from map(Caveat, compiler.handler_warnings())
         if dropped := compiler.dropped_dials():
             yield DroppedDial(dropped_dial_warning(dropped, compiler.net))
-        for name, scope in doubtful_pairs(compiler):
+        for name, scope in misplaced_step_properties(compiler):
             if name in verdicts and path_of(verdicts[name]):
                 yield f"{name} was {scope}"
     if lowering is not None:
         yield from lowering.cost_notes()
         # These warn of missed violations, which is moot if every property has a trace.
         if not verdicts or not all(map(path_of, verdicts.values())):
-            yield from map(Caveat, lowering.warnings())
+            yield from map(as_caveat, lowering.warnings())
+        else:
+            yield from map(as_caveat, lowering.nodes.guards.doubts())
     if compiler is not None and holding:
         for name, scope in partially_applied_properties(compiler):
             if name in holding:
@@ -77,6 +80,10 @@ def network_warnings(
                 " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
                 " explicit Network(early_timeouts=0) silences this warning"
             )
+
+
+def as_caveat(warning: str) -> Caveat:
+    return CaveatForGoals(warning) if isinstance(warning, Doubt) else Caveat(warning)
 
 
 def dropped_dial_warning(dropped: Sequence[Channel], net: Network) -> str:

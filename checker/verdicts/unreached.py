@@ -16,6 +16,12 @@ class Caveat(str):
     __slots__ = ()
 
 
+class CaveatForGoals(Caveat):
+    """A warning that the verdict of a `sometimes` goal may be wrong too."""
+
+    __slots__ = ()
+
+
 class UnfiredMove(Caveat):
     """A warning that a move of a scenario never fires."""
 

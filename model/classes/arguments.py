@@ -1,9 +1,8 @@
 """Notice a node that changes a constructor argument which other code holds too.
 
 Each node gets a copy of its arguments, as a process of its own would. In plain Python the change
-would reach every holder of the object. If a property, a move or a frozen node holds it, the model
-relies on that, and is refused. If only other class nodes do, it may be mere configuration, such as
-a list of peers, so there is a warning.
+would reach every holder of the object. The model may rely on that, or the argument may be mere
+configuration, such as a list of peers. So there is a warning.
 """
 
 from __future__ import annotations
@@ -19,23 +18,32 @@ from roamcheck.model.compiler.guards import function_moves, property_functions
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Blueprint, Node
-from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.shared_state import SharedState
+from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.watches import Watch
 
 from .packets import is_immutable
+
+READS_ORIGINAL = (
+    "{} changes its copy of a constructor argument ({}), but a property, move or frozen node reads"
+    " the original; to see the change, read the node's attribute; otherwise pass a copy"
+)
+OWN_COPIES = (
+    "{} changes a constructor argument that other nodes received too ({}), but each has its own"
+    " copy; to share data send messages, or else pass copies"
+)
 
 
 class SharedArguments:
     """Knows who holds the mutable arguments of a network's class nodes.
 
-    `shared` watches what the handlers name. Nodes hold that by reference, and not as a copy.
+    `guards` watch what the handlers name. Nodes hold that by reference, and not as a copy.
     """
 
-    def __init__(self, network: Network, shared: SharedState) -> None:
+    def __init__(self, network: Network, guards: Guards) -> None:
         self.network = network
-        self.shared = shared
-        self.warning: str | None = None
+        self.guards = guards
+        self.shared = guards.shared
+        self.warned: set[bool] = set()  # one example each of observed arguments and of others
 
     @cached_property
     def observed(self) -> dict[int, Any]:
@@ -99,8 +107,7 @@ class ArgumentGuard:
     def watch_node(self, node: Node) -> list[tuple[Watch, bool]]:
         if not self.attributes:
             return []
-        # Once there is a warning, only a refusal could add to it.
-        paths = {p: flag for p, flag in self.attributes.items() if flag or not self.owner.warning}
+        paths = {p: flag for p, flag in self.attributes.items() if flag not in self.owner.warned}
         watches: list[Watch] = []
         for prefix in dict.fromkeys(path.partition("[")[0] for path in paths):
             with suppress(AttributeError):  # a handler has removed it
@@ -108,22 +115,15 @@ class ArgumentGuard:
         return [(watch, paths[watch.path]) for watch in watches if watch.path in paths]
 
     def verify(self, name: str, copies: list[tuple[Watch, bool]]) -> None:
-        """Raise ModelError, or leave a warning, if node `name` has changed one of the copies."""
+        """Leave a warning if node `name` has changed one of the copies."""
         for watch, is_observed in copies:
             for path, change in () if watch.is_untouched() else watch.changes():
-                if self.owner.shared.is_harmless(path):
+                if is_observed in self.owner.warned or self.owner.shared.is_harmless(path):
                     continue
                 what = f"{name}{path} {change}" if path.startswith(".") else change
-                if is_observed:
-                    raise ModelError(
-                        f"changes its copy of a constructor argument ({what}), but a property,"
-                        " move or frozen node reads the original; read the node's attribute, or"
-                        " use a monitor"
-                    )
-                self.owner.warning = self.owner.warning or (
-                    f"{name} changes a constructor argument that other nodes received too ({what}),"
-                    " but each has its own copy; to share data send messages, or else pass copies"
-                )
+                self.owner.warned.add(is_observed)
+                warning = READS_ORIGINAL if is_observed else OWN_COPIES
+                self.owner.guards.warn(warning.format(name, what))
 
 
 def argument_watches(args: Any, keywords: Mapping[str, Any]) -> list[Watch]:

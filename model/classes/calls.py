@@ -136,6 +136,9 @@ class ScriptedCall(Effects):
         except ModelError as error:
             self.refuse(str(error))
 
+    def warn(self, text: str) -> None:
+        self.definition.guards.warn(text)
+
     def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
         return self.definition.guards.paused(function, *arguments)
 

@@ -84,7 +84,7 @@ class Findings:
 
     def merged_with(self, own: Iterable[str]) -> list[str]:
         """Return this process's warnings, followed by those of other kinds."""
-        warnings = [*own]
+        warnings = [*dict.fromkeys(own)]
         kinds = {text[-ADVICE_LENGTH:] for text in warnings}
         return warnings + [text for kind, text in self.warnings.items() if kind not in kinds]
 
@@ -108,7 +108,7 @@ class ClassNodes:
         special = (kind._program_guards for kind in kinds if hasattr(kind, "_program_guards"))
         make_guards: type[Guards] = next(special, Guards)
         self.guards = make_guards(kinds, [*network.harmless], self.references, guard_roots(network))
-        self.shared_arguments = SharedArguments(network, self.guards.shared)
+        self.shared_arguments = SharedArguments(network, self.guards)
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
         self.stubs = {kind: Stubs(kind, self.references) for kind in kinds}
@@ -257,9 +257,8 @@ class Lowering:
         self.verify()
         table = self.nodes.table
         # The warnings are recomputed when new code has run, or a large set was first sampled.
-        shares = self.nodes.shared_arguments.warning is not None
         guards = self.nodes.guards
-        progress = len(guards.executed), shares, guards.stale_cache, not table.sampled
+        progress = len(guards.executed), [*guards.observed_warnings()], not table.sampled
         if progress != self.inspected:  # the analysis is too slow to repeat at each BFS level
             self.nodes.findings.add_warnings(self.own_warnings())
             self.inspected = progress
@@ -271,13 +270,13 @@ class Lowering:
 
     def idle_timer_tables(self) -> Iterator[str]:
         """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
-        for kind, reported in self.nodes.handler_warnings.items():
+        for kind in self.nodes.handler_warnings:
             if kind._is_program or has_method(kind, "timers") or not has_method(kind, "timeout"):
                 continue
             if any(s.timers for s in self.nodes.table.states.values() if s.kind is kind):
                 continue
-            is_data = hasattr(kind, "timers") or "timers" in Mentions(kind)
-            if is_data and timers_as_data(kind) not in reported:
+            mentions = Mentions(kind, *guard_roots(self.nodes.network))
+            if hasattr(kind, "timers") or "timers" in mentions:
                 yield timers_as_data(kind)
 
     def own_warnings(self) -> Iterator[str]:
@@ -287,8 +286,6 @@ class Lowering:
             yield from warnings
         yield from self.nodes.guards.warnings()
         yield from self.nodes.precision.warnings.values()
-        if warning := self.nodes.shared_arguments.warning:
-            yield warning
         # A state that cannot be rebuilt from its frozen form has ordinary sets, with one order.
         keeps_sets = any(s.has_sets and not s.is_thawable for s in table.states.values())
         initial = dict.fromkeys(s for states in self.nodes.initial_states for s in states.values())

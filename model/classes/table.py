@@ -26,6 +26,7 @@ from roamcheck.model.compiler.channels import sort_key
 from roamcheck.nodes.analysis.set_usage import Usage
 from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.trial import Record
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import recorded
@@ -299,6 +300,10 @@ class LocalStateTable:
         derivation = Derivation(state, call, script)
         first, result = self.run(definition, derivation, is_guarded=True)
         self.after_run(first, call)
+        trial = definition.guards.trial
+        if not definition.kind._is_program and trial.count_call():
+            repeat = partial(self.run, definition, derivation, is_guarded=False)
+            trial.records.append(Record(call, result_key, lambda: repeat()[1], result))
         if not self.should_repeat():
             return first, result
         second, repeated = self.run(definition, derivation, is_guarded=False)
@@ -360,7 +365,7 @@ class LocalStateTable:
         except NodeFailure as failure:
             return effects, failure
         if state is not None and type(node) is not state.kind:
-            require_compatible(call, definition, type(node), self.may_restart)
+            note_new_class(definition, type(node), self.may_restart)
         sends = tuple(effects.sends)
         # Nothing sees the order of sends to different nodes, so make it canonical.
         if len(sends) > 1 and not observes_sends(definition, type(node)):
@@ -455,20 +460,19 @@ def observes_sends(definition: NodeDefinition, kind: type[Node]) -> bool:
     return definition.observes_send_order or has_handler(kind, "returned")
 
 
-def require_compatible(
-    call: HandlerCall, definition: NodeDefinition, new: type[Node], may_restart: bool
-) -> None:
-    """Refuse a change of class that would invalidate the states and reactions in the table."""
+def note_new_class(definition: NodeDefinition, new: type[Node], may_restart: bool) -> None:
+    """Warn of a change of class that may invalidate the states and reactions in the table."""
     original = definition.kind
-    prefix = f"{call} turns a {original.__name__} into a {new.__name__}"
+    warn = definition.guards.warn
+    prefix = f"a {original.__name__} turns into a {new.__name__}"
     # A monitor would see the order of every node's sends, which the table has normalized.
     if has_handler(new, "sent") and not definition.observes_send_order:
-        raise ModelError(f"{prefix}, which adds `sent`: define it in both classes")
+        warn(f"{prefix}, which adds `sent`: define it in both classes")
     if not set(original.ignore) <= set(new.ignore):
-        raise ModelError(f"{prefix}, which ignores less: give both classes the same `ignore`")
+        warn(f"{prefix}, which ignores less: give both classes the same `ignore`")
     # A restart returns to the original class.
     if may_restart and not set(new.durable) <= set(original.durable):
-        raise ModelError(f"{prefix}, which keeps more: give both classes the same `durable`")
+        warn(f"{prefix}, which keeps more: give both classes the same `durable`")
 
 
 def freeze_node(

@@ -8,6 +8,7 @@ from functools import cached_property
 from roamcheck.model.network import Move, Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.values.snapshot import is_snapshot, node_class
 
 
@@ -40,10 +41,11 @@ class NetworkGuards:
     def in_use(self) -> list[FunctionGuards]:
         return [vars(self)[name] for name in ("steps", "properties") if name in vars(self)]
 
-    def verify(self) -> None:
+    def verify(self, *class_guards: Guards) -> None:
         """Run the checks that must precede a verdict. Raises ModelError."""
-        for guards in self.in_use():
-            guards.verify()
+        everyone = [*class_guards, *self.in_use()]
+        for guards in everyone:
+            guards.verify(everyone)
 
     def warnings(self) -> list[str]:
         found = (text for guards in self.in_use() for text in guards.warnings())

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from enum import Flag, auto
 from functools import cached_property, partial
 from inspect import signature
 from itertools import combinations, permutations
@@ -80,12 +81,20 @@ WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
 NOTED_RETURN = "noted return"  # another: a `History` has had a result to check
 
 
+class Pairing(Flag):
+    """Which nodes the trigger and the response of `leads_to` get for parameters of two names."""
+
+    DISTINCT = auto()  # what the model means
+    SAME = auto()  # what its author may have meant
+
+
 class NetworkLayout(NodeLayout):
     """Derives the slots that a `Network` needs. Raises ModelError if the network is invalid."""
 
     execution_class = StepExecution
     fault_types: Sequence[Any] = ()  # those that a network may use
     branch_limits: Mapping[str, int] = MappingProxyType({})
+    pairing = Pairing.DISTINCT
 
     def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
         """Validate `net`, and work out which links, faults and slots it can ever use.

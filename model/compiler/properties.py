@@ -19,9 +19,10 @@ from roamcheck.model.history import is_history
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
 from roamcheck.nodes.analysis.field_reads import node_reads
-from roamcheck.nodes.analysis.none_results import none_is_success
+from roamcheck.nodes.analysis.none_results import none_is_success, uses_assert
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.mutation import warn
 from roamcheck.nodes.values.set_order import convert_sets, decisive_result, property_view
 from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
 from roamcheck.nodes.values.snapshot import PropertyCall, Snapshot, node_class, unpack
@@ -31,6 +32,7 @@ from .bounds import OUTSIDE_CONSTRAINT
 from .channels import payload
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
+from .network_layout import Pairing
 from .node_copies import NodeIdentity, Show
 from .projections import PropertyReads
 from .steps import UNRETRIEVED
@@ -91,15 +93,12 @@ def looks_like_step_property(compiler: NetworkCompiler, func: PropertyFunction) 
 
 
 def refuse_step_property(compiler: NetworkCompiler, func: PropertyFunction) -> None:
-    """Raise ModelError for a step property that no two nodes fit, and that would never run.
+    """Raise ModelError for a step property whose parameters select no nodes.
 
-    Where two nodes fit, it is a valid property of pairs, and only gets a warning.
+    With classes, it is a valid property of pairs, and only gets a warning.
     """
-    if not looks_like_step_property(compiler, func):
-        return
     parameters = required_parameters(func)
-    candidates = [nodes_of_class(compiler, kind) if kind else [] for kind in parameters.values()]
-    if all(map(has_repeats, product(*candidates))):
+    if looks_like_step_property(compiler, func) and None in parameters.values():
         raise ModelError(
             f"{function_label(func)}({', '.join(parameters)}) fits no two nodes;"
             " to compare one node across a step, list it in every_step"
@@ -180,7 +179,8 @@ def required_parameters(func: PropertyFunction) -> dict[str, type | None]:
     except NameError as error:
         raise ModelError(f"{name}: cannot resolve an annotation: {error}") from None
     for param in params:
-        if param.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
+        selects_none = param.kind is param.VAR_KEYWORD and class_of(param.annotation) is None
+        if selects_none or param.kind is param.VAR_POSITIONAL:
             raise ModelError(
                 f"{name}: the parameter {param.name!r} cannot collect nodes; use `net.nodes`"
             )
@@ -203,9 +203,11 @@ def nodes_of_class(compiler: NetworkCompiler, kind: type) -> list[str]:
     ]
 
 
-def doubtful_pairs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
-    """Yield the properties in which two names may mean one node, each with a warning."""
-    yield from misplaced_step_properties(compiler)
+def ambiguous_pairs(compiler: NetworkCompiler) -> Iterator[tuple[str, str, str]]:
+    """Yield each leads-to property in which two parameters may be meant as one node.
+
+    Its name comes with the parameter that only the trigger has, and the one of the response.
+    """
     for name, (kind, funcs) in declared_properties(compiler.net):
         if kind is not PropertyKind.LEADS_TO:
             continue
@@ -214,11 +216,8 @@ def doubtful_pairs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
             may_be_old = set(nodes_of_class(compiler, before[old]))
             is_unpaired = old not in after and new not in before
             if is_unpaired and may_be_old.intersection(nodes_of_class(compiler, after[new])):
-                yield (
-                    name,
-                    f"checked both with {new!r} as the node {old!r} and as another; to mean one"
-                    f" node, use one name, and to mean two, give {function_label(funcs[1])} both",
-                )
+                yield name, old, new
+                break
 
 
 def class_parameters(compiler: NetworkCompiler, *funcs: PropertyFunction) -> list[tuple[str, type]]:
@@ -251,9 +250,8 @@ def instantiate(
 ) -> Iterator[Predicate]:
     """Yield each function's predicate for every assignment of distinct nodes to class parameters.
 
-    An assignment applies only to executions in which its nodes have those classes. A parameter that
-    only the trigger has and one that only the response has may or may not mean the same node, so
-    both cases are checked.
+    An assignment applies only to executions in which its nodes have those classes. For a parameter
+    that only the trigger has and one that only the response has, see `Pairing`.
 
     A class parameter is one that is annotated with a node class and ranges over its nodes. `funcs`
     is one function, or the trigger and response of a leads-to property. A `property_kind` of None
@@ -281,7 +279,9 @@ def instantiate(
         fits_later = not any(fits) and any(v in changing for v in names)
         # Skip an assignment that gives a function one node twice, or that can never fit.
         is_repeated = any(has_repeats([chosen[name] for name in own]) for own in params_by_func)
-        if is_repeated or not (any(fits) or fits_later):
+        pairing = Pairing.SAME if has_repeats(names) else Pairing.DISTINCT
+        is_excluded = property_kind is PropertyKind.LEADS_TO and pairing not in compiler.pairing
+        if is_repeated or is_excluded or not (any(fits) or fits_later):
             continue
         for index, reads in enumerate(analyses):
             result = make_predicate(compiler, reads, chosen, property_kind)
@@ -361,6 +361,8 @@ def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
                 is_input = is_ranging or param.name in (*compiler.nodes, "net")
                 if param.default is None and is_input:
                     yield name, f"checked only with {param.name}=None; remove that default"
+                if param.kind is param.VAR_KEYWORD:
+                    yield name, f"checked with one node at a time in **{param.name}; use net.nodes"
             reads = node_reads(func, required_parameters(func)) if ignored else None
             for attribute in sorted(ignored & reads.attributes) if reads else ():
                 yield (
@@ -485,10 +487,15 @@ def call_property(
         # A property passes by returning None if its assertions have the last word.
         function = getattr(func, "func", func)
         may_pass = result is None and property_kind is not None
-        if not (may_pass and none_is_success(function, partial(func, **arguments))):
+        if not (may_pass and uses_assert(function)):
             raise ModelError(
                 f"{function_label(func)} returned {result!r}; a property must return True, False"
                 " or a text that describes the violation, or end with an assert"
+            )
+        if not none_is_success(function, partial(func, **arguments)):
+            warn(
+                f"{function_label(func)} returned None, which counted as True, although it may lack"
+                " a `return False`; end it with `return True` or `return False`"
             )
         result = True
     return result

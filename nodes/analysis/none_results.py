@@ -36,12 +36,19 @@ class Exits(NamedTuple):
     others: frozenset[int]  # never None
 
 
+def uses_assert(function: Any) -> bool:
+    """Return whether a function can itself raise AssertionError. `python -O` removes asserts."""
+    code = getattr(unwrap(function), "__code__", None)
+    return code is not None and any(exits(code))
+
+
 def none_is_success(function: Any, repeat: Callable[[], Any]) -> bool:
-    """Return whether a call of this function passed by returning None. `repeat` makes it again."""
+    """Return whether a function that `uses_assert` passed by returning None.
+
+    `repeat` makes the call again.
+    """
     inner = unwrap(function)
-    code = getattr(inner, "__code__", None)
-    if code is None:
-        return False
+    code = inner.__code__
     passing, doubtful, others = exits(code)
     # A decorator may have dropped the function's result.
     may_be_dropped = inner is not function and others
@@ -70,7 +77,7 @@ def exits(code: CodeType) -> Exits:
     """Sort the places where a function may return None by what that means."""
     flow = ControlFlow(code)
     asserts = [offset for offset, op in flow.ops.items() if names_assertion_error(op)]
-    if not asserts:  # `python -O` removes them
+    if not asserts:
         return Exits(frozenset(), frozenset(), frozenset())
     results = {
         offset: set(flow.results(offset)) for offset, op in flow.ops.items() if op.opname in RETURNS

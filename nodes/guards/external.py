@@ -23,9 +23,11 @@ FILE_CALLS = {
     *("open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"),
     *("mkdir", "rmdir", "remove", "unlink", "rename", "replace"),
 }
+PROCESS_CALLS = {"getpid", "getppid", "putenv", "unsetenv"}
 SYSTEM_CALLS = {
     *("urandom", "getrandom", "times", "fork", "system", "posix_spawn", "pipe"),
-    *("getpid", "getppid", "putenv", "unsetenv", *FILE_CALLS),
+    *PROCESS_CALLS,
+    *FILE_CALLS,
 }
 FUNCTIONS = {
     "time": {*CLOCKS, *(f"{clock}_ns" for clock in CLOCKS), "sleep", *CONVERSIONS},
@@ -75,6 +77,18 @@ def external_name(function: Any) -> str | None:
 def uses_files(name: str) -> bool:
     """Return whether a result of `external_name` is an operation on files."""
     return name.startswith("file.") or name.removeprefix("os.") in FILE_CALLS
+
+
+def uses_process(name: str) -> bool:
+    """Return whether a result of `external_name` reads a process ID or sets the environment."""
+    return name.removeprefix("os.") in PROCESS_CALLS
+
+
+def only_varies(name: str) -> bool:
+    """Return whether a result of `external_name` reads a clock or draws a random number."""
+    owner, _, function = name.rpartition(".")
+    is_source = owner in ("time", "random", "secrets", "uuid", "ssl")
+    return is_source or function in ("urandom", "getrandom", "times", *DATE_METHODS)
 
 
 def is_file(stream: object) -> bool:

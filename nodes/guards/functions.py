@@ -1,31 +1,37 @@
 """Apply the guards to code that returns its result: frozen nodes, moves and properties.
 
-Such a call can be made again at any time, so some doubtful code gets a trial instead of a refusal:
-a property that fills a table, a library with an internal cache, a handler that reads a data file.
-Before a verdict, a sample of the calls is repeated, once with the shared state as it is by then,
-and once with the state from before the search. A different result is a refusal. Agreement proves
-nothing, so it leaves a warning.
+More of such code gets a trial (`trial.py`) than of a class node's: a property that fills a table, a
+library with an internal cache, a handler that reads a data file or a clock.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
 from io import StringIO
-from types import FunctionType, ModuleType
-from typing import Any, NamedTuple, NoReturn, TypeVar
+from types import CellType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from typing import Any, TypeVar
 
 from roamcheck import native
-from roamcheck.nodes.analysis.origins import Origin, module_name, module_origin, top_level
+from roamcheck.nodes.analysis.origins import (
+    Origin,
+    is_user_code,
+    module_name,
+    module_origin,
+    top_level,
+)
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.errors import ModelError, RebuildModel
+from roamcheck.nodes.values.class_layout import is_native
 from roamcheck.nodes.values.identity import SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
 
-from .external import uses_files
+from .external import only_varies, uses_files, uses_process
 from .mutation import ACTIVE
 from .purity import Guards
-from .watches import Watch, touched
+from .shared_state import is_part
+from .trial import Record, remember_change
+from .watches import GlobalsWatch, Watch, touched
 
 if native.is_built():
     from roamcheck.native import extension
@@ -34,8 +40,12 @@ T = TypeVar("T")
 # Code that the scan has cleared is still sampled, in case it reaches more than it names.
 FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
-FIRST_RECORDS = 1_000  # calls kept for the trial; later ones only if they are sampled
-MAX_RECORDS = 2_000
+# A call that reads a clock or draws a number is repeated at once, before its result can make the
+# search endless. A tossed coin survives this many repetitions once in 65,536 times.
+REPETITIONS = 16
+REPEATED_READINGS = 64
+# Changing one of these is plainly keeping state in a variable.
+PLAIN_DATA = (list, dict, set, deque, bytearray, tuple, frozenset, CellType, SimpleNamespace)
 HISTORY_ADVICE = "use every_step to compare a node with its past, or keep history in a monitor node"
 
 
@@ -47,38 +57,26 @@ if native.is_built():
     has_only_serials = extension.has_only_serials
 
 
-class Record(NamedTuple):
-    """A finished call. Two results count as the same if `key` maps them to equal values."""
-
-    where: object
-    key: Callable[[Any], object]
-    function: Callable[..., Any]
-    arguments: tuple[Any, ...]
-    result: Any
-
-
 class FunctionGuards(Guards):
     """Guards the calls of the classes and functions in `roots`.
 
     With `may_remember`, which is for properties, a change to any shared state gets a trial.
-    Otherwise that goes only for libraries, text buffers, and changes made between the calls.
+    Otherwise a change to a variable, a plain container or an object of the user's is refused.
     """
 
     external_advice = "use a timer or alternatives; if no result depends on it, add harmless=[{!r}]"
+    varying_advice = "use a timer or alternatives"
 
     def __init__(
         self, roots: Iterable[object], harmless: Iterable[str], may_remember: bool = False
     ) -> None:
         super().__init__(roots, harmless)
         self.may_remember = may_remember
-        self.calls = 0
+        if may_remember:
+            self.history_advice = HISTORY_ADVICE
         self.serials: set[str] = set()  # of the objects that `add_input` has seen
-        self.records: list[Record] = []
-        self.changed: list[Watch] = []  # on trial; each still has its original contents
-        self.doubts: dict[str, str] = {}  # what is on trial, by the name that `harmless` takes
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
         self.holes: dict[int, list[str]] = {}  # by how much code had run when they were sought
-        self.tried_at = 0  # the number of calls at the last trial
 
     @property
     def can_unfreeze(self) -> bool:
@@ -108,13 +106,15 @@ class FunctionGuards(Guards):
 
         `where` names the call in messages. `key` gives the part of a result that must not vary.
         """
-        self.calls = calls = self.calls + 1
+        is_recorded = self.trial.count_call()
+        calls = self.trial.calls
+        tolerated = self.tolerated
         shared = self.shared
         is_sampled = calls <= FIRST_SAMPLES or not calls % SAMPLE_INTERVAL
         # A property runs too often to compare each time, and no change is blamed on one call.
         compares = not self.may_remember
         if (compares or is_sampled) and shared.frequent:
-            self.put_on_trial(shared.frequent)
+            self.admit_all(shared.frequent)
         token = ACTIVE.set(self)
         orders_token = SAMPLED.set(self.sampled_sets)
         try:
@@ -128,29 +128,50 @@ class FunctionGuards(Guards):
             # Also after an exception: the code may have caught a refusal, or failed because of it.
             if compares or self.refusal:
                 self.after_call(where)
-        if len(self.records) < (MAX_RECORDS if is_sampled else FIRST_RECORDS):
-            self.records.append(Record(where, key, function, arguments, result))
+        has_read = tolerated < self.tolerated and tolerated < REPEATED_READINGS
+        if is_recorded or has_read:
+            record = Record(where, key, partial(self.repeat, function, arguments), result)
+            self.trial.records.append(record)
+            if has_read and not all(record.is_repeatable() for _ in range(REPETITIONS)):
+                self.refuse_dependency(where, [self.trial])
         return result
 
-    def refuse(self, where: object, reason: str) -> NoReturn:
-        self.refusal = f"{where} {reason}"
-        raise ModelError(self.refusal)
+    def repeat(self, function: Callable[..., T], arguments: tuple[Any, ...]) -> T:
+        token = ACTIVE.set(self)
+        try:
+            return function(*arguments)
+        finally:
+            ACTIVE.reset(token)
 
-    def tolerates(self, name: str, place: str) -> bool:
-        if uses_files(name):
-            self.doubts.setdefault("open", f"files are used at {place}")
-        return uses_files(name) or name == "time.sleep"
+    def tolerates(self, name: str) -> bool:
+        return uses_files(name) or uses_process(name) or only_varies(name)
 
-    def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
-        suspects = touched(watches) if watches else ()
-        if suspects or self.refusal:
-            self.put_on_trial(filter(self.gets_trial, suspects))
-            rest = [watch for watch in suspects if watch in self.shared.scan.watches]
-            super().require_unchanged(rest, where, others)
-
-    def gets_trial(self, watch: Watch) -> bool:
+    def admit(self, watch: Watch, path: str) -> bool:
+        if super().admit(watch, path):
+            return True
         is_output = type(watch.target) is StringIO  # as in `print(..., file=buffer)`
-        return self.may_remember or is_output or self.is_foreign(watch)
+        is_installed = module_origin(top_level(watch.path)) is Origin.LIBRARY
+        is_reflected = isinstance(watch, GlobalsWatch) and "globals" in self.shared.traits.names
+        if not (self.may_remember or is_output or is_installed or is_reflected):
+            candidates = filter(keeps_own_state, self.shared.scan.visited.values())
+            if (owner := next((o for o in candidates if is_part(watch.target, [o])), None)) is None:
+                return False
+            path = next((name for name, v in self.shared.scan.variables if v is owner), path)
+            remember_change(path, owner)
+        self.put_on_trial(watch, path)
+        return True
+
+    def admit_all(self, watches: Iterable[Watch]) -> None:
+        """Put on trial the changes for which no call of this code can be blamed."""
+        for watch in touched(watches):
+            if change := self.shared.first_change([watch]):
+                cache = self.shared.result_caches.get(watch)
+                self.put_on_trial(watch, change[0] if cache is None else cache.path)
+
+    def put_on_trial(self, watch: Watch, name: str) -> None:
+        super().put_on_trial(watch, name)
+        if self.is_foreign(watch):  # undoing a part of a library's bookkeeping could break it
+            self.trial.changed.remove(watch)
 
     def is_foreign(self, watch: Watch) -> bool:
         """Return whether a watch covers the state of a library that the model merely uses."""
@@ -159,63 +180,17 @@ class FunctionGuards(Guards):
         own = {top_level(module_name(definition)) for definition in definitions}
         return module_origin(package) is Origin.LIBRARY and package not in own
 
-    def put_on_trial(self, watches: Iterable[Watch]) -> None:
-        """Stop comparing those of the watches that show a change."""
-        for watch in touched(watches):
-            if change := self.shared.first_change([watch]):
-                path, _ = change
-                self.doubts.setdefault(path, f"{path} changes during the check")
-                self.changed.append(watch)
-                self.shared.remove(watch)
-
-    def verify(self) -> None:
-        """Compare all shared state, and hold the trial. Raises ModelError."""
+    def verify(self, others: Collection[Guards] = ()) -> None:
         # These were in order after the last call, or the guarded code cannot change them.
-        self.put_on_trial([*self.shared.frequent, *self.shared.inert])
-        super().verify()
-        if not self.doubts or self.tried_at == self.calls:
-            return
-        self.tried_at = self.calls
-        # Undoing a part of a library's bookkeeping could break it.
-        own = [watch for watch in self.changed if not self.is_foreign(watch)]
-        latest = [watch.contents() for watch in own]
-        try:
-            for record in self.records:
-                self.require_same_result(record)
-            for record in self.records if own else ():
-                for watch in own:
-                    watch.restore(watch.recorded)
-                self.require_same_result(record)
-        finally:
-            for watch, contents in zip(own, latest, strict=True):
-                watch.restore(contents)
-
-    def require_same_result(self, record: Record) -> None:
-        token = ACTIVE.set(self)
-        try:
-            is_same = record.key(record.function(*record.arguments)) == record.key(record.result)
-        except (RebuildModel, MemoryError):
-            raise
-        except Exception:
-            is_same = False
-        finally:
-            ACTIVE.reset(token)
-        if not is_same:
-            advice = HISTORY_ADVICE if self.may_remember else "keep it in self"
-            causes = "; ".join(self.doubts.values())
-            self.refuse(record.where, f"depends on earlier calls ({causes}): {advice}")
+        self.admit_all([*self.shared.frequent, *self.shared.inert])
+        super().verify(others)
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for what is on trial, and for what the profile hook cannot see."""
-        yield from self.address_warnings()
+        yield from self.observed_warnings()
         yield from (sample_warning([place]) for place in sorted(self.sampled_sets))
         if not self.shared.traits.is_predictable:
             yield from self.hidden_uses()
-        for name, doubt in self.doubts.items():
-            yield (
-                f"{doubt}, and only a sample of calls was tested for depending on that; if none"
-                f" does, add harmless=[{name!r}]"
-            )
 
     def hidden_uses(self) -> list[str]:
         """Return the warnings about the environment, and about clocks that C code may call."""
@@ -226,6 +201,15 @@ class FunctionGuards(Guards):
             # A property that names a node class leads to its handlers, which run with stubs.
             classes = [v for v in self.shared.scan.visited.values() if issubclass(type(v), type)]
             stubs = [name for kind in classes if issubclass(kind, Node) for name in kind.stubs]
-            found = find_holes(self.shared, self.executed, {*self.shared.harmless, *stubs})
+            exempt = {*self.shared.harmless, *self.trial.causes, *stubs}
+            found = find_holes(self.shared, self.executed, exempt)
             self.holes = {progress: [text for text in found if text.startswith(kinds)]}
         return self.holes[progress]
+
+
+def keeps_own_state(value: object) -> bool:
+    """Return whether a class that is not the user's manages a value, such as a `Queue`."""
+    kind = type(value)
+    if issubclass(kind, (*PLAIN_DATA, type, ModuleType, FunctionType, MethodType, partial)):
+        return False
+    return not is_user_code(kind) or any(map(is_native, kind.__mro__[:-1]))

@@ -43,7 +43,7 @@ EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 def find_holes(
     shared: SharedState,
     executed: Container[int],
-    stubbed: Container[str],
+    exempt: Container[str],
     has_only_programs: bool = False,
 ) -> Iterator[str]:
     """Yield a warning for each kind of code whose behaviour the checker may miss.
@@ -51,7 +51,7 @@ def find_holes(
     An example is state kept in `os.environ`; sets are left to `find_order_holes`. This
     covers all the user's code that the nodes can reach, and the library code that has run.
     `shared.scan` lists the reachable code and variables. `executed` has the addresses of the code
-    objects that have run. `stubbed` names the functions that are replaced during a check.
+    objects that have run. `exempt` names what is stubbed, or has a warning already.
     """
     relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
@@ -66,10 +66,10 @@ def find_holes(
     }
     attributes = {path.rpartition(".")[2]: value for path, value in shared.scan.variables}
     for function in functions:
-        for warning, line in external_uses(function, attributes, stubbed):
+        for warning, line in external_uses(function, attributes, exempt):
             places[warning].append(location(function.code, line))
     # A program is refused if it writes to the environment, and its finalizers are in its state.
-    if has_only_programs or shared.is_harmless("os.environ"):
+    if has_only_programs or shared.is_harmless("os.environ") or "os.environ" in exempt:
         del places[ENVIRON]
     if has_only_programs:
         del places[FINALIZE]

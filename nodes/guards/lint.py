@@ -38,6 +38,7 @@ from roamcheck.nodes.handlers import (
     fits_method,
     handler_header,
     has_method,
+    never_called,
 )
 from roamcheck.nodes.values.identity import attributes
 
@@ -184,7 +185,7 @@ def frozen_class_findings(kind: type, mentions: Mentions) -> Iterator[Finding]:
 def frozen_node_findings(node: Any, mentions: Mentions, may_restart: bool) -> Iterator[Finding]:
     """Report the attributes of a frozen node that would silently have no effect."""
     kind = type(node)
-    yield from hidden_handlers(node)
+    yield from hidden_handlers(node, mentions)
     has_no_timers = has_method(kind, "timeout") and not hasattr(node, "timers")
     if has_no_timers and "timeout" not in mentions:
         yield Finding(
@@ -196,7 +197,8 @@ def frozen_node_findings(node: Any, mentions: Mentions, may_restart: bool) -> It
     if is_reset and names_attributes(value_of(node, "durable"), stored):
         yield Finding(
             f"{kind.__name__}.durable applies only to subclasses of roamcheck.Node; write"
-            " def restart(self), which returns the node that survives a crash"
+            " def restart(self), which returns the node that survives a crash",
+            is_error=False,
         )
     for name in ignored_settings(node, stored):
         text = f"{kind.__name__}.{name} applies only to subclasses of roamcheck.Node"
@@ -216,10 +218,10 @@ def is_stub_table(value: object) -> bool:
     return any("." in str(path) and callable(stub) for path, stub in items)
 
 
-def hidden_handlers(node: Any) -> Iterator[Finding]:
+def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[Finding]:
     """Report each handler that Python finds on a node, although its class has no such method.
 
-    Data may have a handler's name, such as a counter `sent`.
+    Data may have a handler's name, such as a counter `sent`. So may whatever the code itself uses.
     """
     kind = type(node)
     is_frozen = not isinstance(node, Node)
@@ -246,19 +248,19 @@ def hidden_handlers(node: Any) -> Iterator[Finding]:
             is_error = False
         elif getter := getattr(member, "fget", None) or getattr(member, "func", None):
             description = "a property"
-            is_handler = is_written_as_handler(getter) or looks_like_handler(node, name)
+            is_written_so = is_written_as_handler(getter)
+            is_handler = is_written_so or looks_like_handler(node, name)
+            is_error = name not in mentions or (is_frozen and not is_written_so)
         else:
             description = "a class attribute"
             is_handler = is_callable_as(value_of(node, name), name)  # from a descriptor
+            is_error = name not in mentions
         # Beside `timeout`, a frozen node's `timers` is meant as a handler, whatever it holds.
         if is_frozen and name == "timers" and has_method(kind, "timeout"):
             is_handler |= not has_method(kind, name) and (name in stored or member is not None)
+            is_error |= name in stored or member is not None
         if is_handler:
-            yield Finding(
-                f"{kind.__name__}.{name} is {description}, so it is never called as a handler;"
-                f" write {handler_header(name)}, and give data another name",
-                is_error,
-            )
+            yield Finding(never_called(kind, name, description), is_error)
 
 
 def value_of(node: Any, name: str) -> Any:

@@ -26,9 +26,16 @@ class CodeGuards(Protocol):
     def add_input(self, encoding: str) -> bool: ...
     def compare(self, where: object) -> None: ...
     def should_repeat(self) -> bool: ...
+    def warn(self, text: str) -> None: ...
 
 
 ACTIVE: ContextVar[CodeGuards | None] = ContextVar("guards", default=None)
+
+
+def warn(text: str) -> None:
+    """Leave a warning about the running call, if it is a guarded one."""
+    if (guards := ACTIVE.get()) is not None:
+        guards.warn(text)
 
 
 class MutationGuard:

@@ -3,25 +3,26 @@
 Their results are memoized, so such code could make a verdict wrong. One walk, `Scan`, finds what
 the code can reach. `SharedState` catches changes to that, and a profile hook catches calls to
 clocks, randomness and I/O. Class nodes use `Guards` directly; the other three kinds of code go
-through its subclass in `functions.py`.
+through its subclass in `functions.py`. What may well be harmless gets a trial; see `trial.py`.
 """
 
 from __future__ import annotations
 
 import gc
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 from types import CodeType, FrameType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, location, origin_of
 from roamcheck.nodes.errors import ModelError
 
-from .external import SUSPECT_NAMES, external_call, is_only_printed, uses_files
+from .external import SUSPECT_NAMES, external_call, is_only_printed, uses_files, uses_process
 from .shared_state import SharedState
-from .watches import Watch
+from .trial import EVER_CHANGED, Doubt, Trial, remember_change
+from .watches import Watch, touched
 
 if native.is_built():
     from roamcheck.native import extension
@@ -50,6 +51,8 @@ class Guards:
     """
 
     external_advice = "use self.choose, a timer, or stubs"
+    varying_advice = external_advice
+    history_advice = "keep it in self"
     has_only_programs = False
 
     def __init__(
@@ -67,12 +70,20 @@ class Guards:
         self.runs = 0  # counted by `should_repeat`
         self.address_use: str | None = None  # where the user's code first called `id`
         self.stale_cache: str | None = None  # see `inspect_cache_key`
+        self.trial = Trial()
+        self.notes: dict[Doubt, None] = {}  # see `warn`
+        self.tolerated = 0  # how often the hook has let an external call pass for the trial
+
+    def warn(self, text: str) -> None:
+        """Keep a warning about something that the running code has done."""
+        self.notes[Doubt(text)] = None
 
     def should_repeat(self) -> bool:
         """Count a call, and return whether it must run twice to show that it is deterministic."""
         self.runs = runs = self.runs + 1
         # State that was declared harmless does change, so the declaration is put to the test.
-        is_cleared = self.shared.traits.is_repeatable and not self.shared.harmless
+        may_change = self.shared.harmless or self.trial.causes
+        is_cleared = self.shared.traits.is_repeatable and not may_change
         return not (is_cleared and runs > REPEATED_CALLS and runs % REPEAT_INTERVAL)
 
     def run(self, function: Callable[[], T], refuse: Callable[[str], object]) -> T:
@@ -146,7 +157,7 @@ class Guards:
             is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
             is_mutable = kind.__hash__ is object.__hash__ and is_user_code(kind) and not is_frozen
             if is_mutable and id(value) not in self.shared.scan.visited:
-                self.stale_cache = self.stale_cache or self.shared.cached[id(code)]
+                self.stale_cache = self.stale_cache or self.shared.cached[id(code)].path
 
     def objection(self, frame: FrameType, name: str) -> str | None:
         """Return why `frame` may not call the clock, random or I/O function `name`, or None."""
@@ -160,14 +171,21 @@ class Guards:
         declared = "open" if uses_files(name) else ALIASES.get(name, name)
         if declared in self.shared.harmless or name in self.shared.harmless:
             return None
-        place = location(frame.f_code, frame.f_lineno)
-        if self.tolerates(name, place) or (not uses_files(name) and is_only_printed(frame)):
+        if not uses_files(name) and is_only_printed(frame):
             return None
-        return f"calls {name}() at {place}: {self.external_advice.format(declared)}"
+        place = location(frame.f_code, frame.f_lineno)
+        if not self.tolerates(name):
+            return f"calls {name}() at {place}: {self.external_advice.format(declared)}"
+        if name != "time.sleep":  # which has no result
+            use = "files are used" if uses_files(name) else f"{name}() is called"
+            self.trial.causes.setdefault(declared, f"{use} at {place}")
+            self.tolerated += not uses_files(name)
+        return None
 
-    def tolerates(self, name: str, place: str) -> bool:
-        """Return whether the external function `name` may be called without a declaration."""
-        return False
+    def tolerates(self, name: str) -> bool:
+        """Return whether a call of the external function `name` gets a trial."""
+        has_programs = any(getattr(kind, "_is_program", False) for kind in self.kinds)
+        return uses_process(name) and not has_programs
 
     def enter(self, frame: FrameType) -> None:
         """React to a Python call, seen by the profile hook, of code that is not in `executed`.
@@ -208,9 +226,27 @@ class Guards:
         if self.shared.is_full_comparison_due():
             self.require_unchanged(self.shared.deferred, where, " or an earlier handler")
 
-    def verify(self) -> None:
-        """Compare all shared state, and raise ModelError if it has changed."""
+    def verify(self, others: Collection[Guards] = ()) -> None:
+        """Compare all shared state, and hold the trial. Raises ModelError.
+
+        `others` guard the rest of the model's code.
+        """
         self.require_unchanged(self.shared.scan.watches, "a handler or property")
+        trials = dict.fromkeys(guards.trial for guards in (*others, self))
+        if failure := self.trial.first_failure(trials):
+            self.refuse_dependency(failure.where, trials)
+
+    def refuse_dependency(self, where: object, trials: Iterable[Trial]) -> NoReturn:
+        """Refuse a call that has failed its trial."""
+        causes = {name: cause for trial in trials for name, cause in trial.causes.items()}
+        text = "; ".join(causes.values())
+        if self.tolerated:
+            self.refuse(where, f"gives different results ({text}): {self.varying_advice}")
+        self.refuse(where, f"depends on earlier calls ({text}): {self.history_advice}")
+
+    def refuse(self, where: object, reason: str) -> NoReturn:
+        self.refusal = f"{where} {reason}"
+        raise ModelError(self.refusal)
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
         """Raise ModelError if a watched object has changed, or if a change was seen before.
@@ -219,13 +255,30 @@ class Guards:
         earlier handler". The first message is kept in `self.refusal` and raised on every later
         call, since a retried step may have undone the change.
         """
-        if self.refusal is None and (change := self.shared.first_change(watches)):
-            self.refusal = (
-                f"{where}{others} changes state outside the node: {' '.join(change)}; keep it in"
-                " self, or list a cache in harmless"
-            )
         if self.refusal is not None:
             raise ModelError(self.refusal)
+        for watch in touched(watches) if watches else ():
+            change = self.shared.first_change([watch])
+            if change and not self.admit(watch, change[0]):
+                self.refuse(
+                    f"{where}{others}",
+                    f"changes state outside the node: {' '.join(change)}; keep it in self, or list"
+                    " a cache in harmless",
+                )
+
+    def admit(self, watch: Watch, path: str) -> bool:
+        """Put the change at `path` on trial if it gets one, and return whether it does."""
+        if (cache := self.shared.result_caches.get(watch)) is None:
+            return False
+        remember_change(cache.path, cache.function)
+        self.put_on_trial(watch, cache.path)
+        return True
+
+    def put_on_trial(self, watch: Watch, name: str) -> None:
+        """Stop comparing an object that has changed, and that `harmless` would call `name`."""
+        self.trial.add_change(name)
+        self.trial.changed.append(watch)
+        self.shared.remove(watch)
 
     def rebase(self) -> None:
         """Accept the changes that the caller has made since the last check."""
@@ -239,15 +292,24 @@ class Guards:
         """
         from .holes import find_holes  # slow to import
 
-        yield from self.address_warnings()
+        yield from self.observed_warnings()
         stubs = [
             {*getattr(kind, "stubs", ()), *getattr(kind, "_builtin_stubs", ())}
             for kind in self.kinds
         ]
-        stubbed = set.intersection(*stubs or [set()])
-        yield from find_holes(self.shared, self.executed, stubbed, self.has_only_programs)
+        exempt = set.intersection(*stubs or [set()]).union(self.trial.causes)
+        yield from find_holes(self.shared, self.executed, exempt, self.has_only_programs)
 
-    def address_warnings(self) -> Iterator[str]:
+    def doubts(self) -> Iterator[Doubt]:
+        for address, (name, _) in [*EVER_CHANGED.items()]:
+            if address in self.shared.scan.visited and not self.shared.is_harmless(name):
+                self.trial.add_change(name)
+        yield from self.notes
+        yield from self.trial.warnings()
+
+    def observed_warnings(self) -> Iterator[str]:
+        """Yield the warnings about what the code has been seen to do."""
+        yield from self.doubts()
         if self.stale_cache is not None:
             yield (
                 f"{self.stale_cache} is cached by the address of a mutable object, and stale"

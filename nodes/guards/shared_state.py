@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from types import CellType, CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.determinism import Traits
 from roamcheck.nodes.analysis.origins import Origin, origin_of
@@ -26,6 +26,11 @@ if TYPE_CHECKING:
 
 COST_PER_CALL = 2_000  # in the unit of `Watch.cost`
 MIN_INTERVAL = 8  # calls between two comparisons of the deferred watches
+
+
+class Cache(NamedTuple):
+    path: str
+    function: object
 
 
 class SharedState:
@@ -50,7 +55,8 @@ class SharedState:
         self.traits = Traits(self.scan)
         # What caches hold differs between runs, so it is scanned apart and never gets a name.
         self.results = Scan(self.is_harmless, follows_code=False)
-        self.cached: dict[int, str] = {}  # the paths of cached functions, by address of their code
+        self.cached: dict[int, Cache] = {}  # the user's cached functions, by address of their code
+        self.result_caches: dict[Watch, Cache] = {}  # by each watch of a part of their results
         self.inspected = 0  # how many of the scan's values `find_caches` has seen
         self.registered = 0  # how many of the scan's variables `references` knows
         self.calls = 0  # of handlers, so far
@@ -82,16 +88,17 @@ class SharedState:
             if type(function) is FunctionType and origin_of(function.__globals__) is Origin.USER:
                 path = f"{function.__module__}.{function.__qualname__}"
                 if not self.is_harmless(path):
-                    self.cached[id(function.__code__)] = path
+                    self.cached[id(function.__code__)] = Cache(path, cache)
                     for result in cached_results(cache):
-                        self.add_result(path, result)
+                        self.add_result(Cache(path, cache), result)
 
-    def add_result(self, path: str, result: object) -> None:
+    def add_result(self, cache: Cache, result: object) -> None:
         """Watch what a cached function has returned, since later calls get the same object."""
-        self.results.add(f"{path}.<result>", result)
+        self.results.add(f"{cache.path}.<result>", result)
         # There may be many, so they take what is left of the budget without a new schedule.
         for watch in self.results.watches:
             self.scan.watches.append(watch)
+            self.result_caches[watch] = cache
             self.assign_turn(watch)
         self.results.watches.clear()
 
@@ -214,10 +221,7 @@ class SharedState:
 
     def is_in_harmless_object(self, target: object) -> bool:
         """Return whether `target` is harmless under another name than the one that was scanned."""
-        parts = Scan(lambda _: False, follows_code=False)
-        for value in self.harmless_objects():
-            parts.add("", value)
-        return any(watch.target is target for watch in parts.watches)
+        return is_part(target, self.harmless_objects())
 
     def harmless_objects(self) -> Iterator[object]:
         """Yield the values that `harmless` names, including all globals of a named module."""
@@ -240,6 +244,14 @@ class SharedState:
                 if not self.is_harmless(path):
                     self.scan.add(path, member)
         self.update()
+
+
+def is_part(target: object, owners: Iterable[object]) -> bool:
+    """Return whether a mutable object is one of the owners, or among their data."""
+    parts = Scan(lambda _: False, follows_code=False)
+    for value in owners:
+        parts.add("", value)
+    return any(watch.target is target for watch in parts.watches)
 
 
 def cached_results(cache: Any) -> list[object]:

@@ -88,11 +88,8 @@ def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[Finding]:
     name = kind.__name__
     if isinstance(getattr(kind, "timers", None), property):
         yield Finding(f"{name}.timers is a property, so it is never called; write def timers(self)")
-    if kind._is_program or "set_timer" in mentions:
-        return
-    if hasattr(kind, "timers") or "timers" in mentions:
-        yield Finding(timers_as_data(kind), is_error="timeout" not in mentions)
-    else:
+    # Whether a class that has `timers` as data sets any timer shows only in a search.
+    if not hasattr(kind, "timers") and "timers" not in mentions and "set_timer" not in mentions:
         yield Finding(f"{name}.timeout is not used as a handler: {NO_TIMER}", is_error=False)
 
 
@@ -122,7 +119,7 @@ def misspelled_settings(
 def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Iterator[Finding]:
     """Report the attributes without effect of a live node, which began in class `original`."""
     kind = type(node)
-    yield from hidden_handlers(node)
+    yield from hidden_handlers(node, mentions)
     if not kind.stubs.items() <= original.stubs.items():
         yield Finding(
             f"{kind.__name__}.stubs has no effect on a node that began as a {original.__name__};"

@@ -70,7 +70,7 @@ class VariantGuards(FunctionGuards):
             return f"the variant names {name}, but the proof treats all names alike"
         return None
 
-    def tolerates(self, name: str, place: str) -> bool:
+    def tolerates(self, name: str) -> bool:
         return False  # a digest does not cover what a file holds during the search
 
     def enter(self, frame: FrameType) -> None:

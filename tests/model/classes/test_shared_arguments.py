@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import ModelError, Network, Node, Tell, check
+from roamcheck import Network, Node, Tell, check
 
 MOVES = [Tell("a", "job"), Tell("b", "job")]
 
@@ -39,15 +39,16 @@ def servers(history, change, **keywords):
         ({"jobs": []}, lambda store, job: store.history["jobs"].append(job)),
     ],
 )
-def test_change_to_an_argument_that_a_property_reads_is_refused(history, change):
-    with pytest.raises(ModelError, match=r"receive.*constructor argument \(\w\.store\.history"):
-        check(servers(history, change, always=[lambda net: len(history) < 2]))
+def test_change_to_an_argument_that_a_property_reads_fails_strict_mode(history, change):
+    result = check(servers(history, change, always=[lambda net: len(history) < 2]), strict=True)
+    assert not result.ok
+    assert "reads the original" in result.warnings[0]
 
 
-def test_change_in_the_constructor_is_refused():
+def test_change_in_the_constructor_gets_a_warning():
     members = []
-    with pytest.raises(ModelError, match=r"a\.__init__.*constructor argument"):
-        check(Network({"a": Member(members)}, always=[lambda net: not members]))
+    (warning,) = check(Network({"a": Member(members)}, always=[lambda net: not members])).warnings
+    assert "a changes its copy of a constructor argument" in warning
 
 
 def test_change_to_an_argument_of_several_nodes_gets_a_warning():

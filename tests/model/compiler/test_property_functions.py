@@ -109,13 +109,18 @@ def as_written(function):
     return namespace[function.__name__]
 
 
+def assert_doubted(network, text):
+    result = check(network)
+    assert not result.passes_strict
+    assert any(text in warning for warning in result.warnings)
+
+
 @pytest.mark.parametrize(
     "prop", [forgets_false, forgets_false_before_an_assert, searches_in_vain, computes_none]
 )
-def test_none_is_refused_if_it_may_mean_false(prop):
+def test_none_fails_strict_mode_if_it_may_mean_false(prop):
     for version in (prop, as_written(prop)):
-        with pytest.raises(ModelError, match=f"{prop.__name__} returned None"):
-            check(pair(Replica, always=[version]))
+        assert_doubted(pair(Replica, always=[version]), f"{prop.__name__} returned None")
 
 
 @pytest.mark.parametrize(
@@ -132,8 +137,7 @@ def test_a_result_that_a_decorator_drops_is_not_a_success():
             return False
 
     dropping = wraps(unanswered)(lambda **nodes: unanswered(**nodes) or None)
-    with pytest.raises(ModelError, match="unanswered returned None"):
-        check(pair(Replica, always=[dropping]))
+    assert_doubted(pair(Replica, always=[dropping]), "unanswered returned None")
     passing_on = wraps(unanswered)(lambda **nodes: unanswered(**nodes))
     check(pair(Replica, always=[passing_on])).assert_violated("unanswered")
 
@@ -203,7 +207,7 @@ def test_a_new_class_may_add_handlers(engine):
     check(pair(Idle, always=[not_both]), engine=engine).assert_violated("not_both")
 
 
-def test_a_node_may_not_become_a_monitor():
+def test_a_node_that_becomes_a_monitor_fails_strict_mode():
     class Idle(Node):
         def receive(self, sender, message):
             self.__class__ = Monitor
@@ -212,8 +216,7 @@ def test_a_node_may_not_become_a_monitor():
         def sent(self, sender, to, message):
             pass
 
-    with pytest.raises(ModelError, match="into a Monitor, which adds `sent`"):
-        check(pair(Idle, always=[lambda a: True]))
+    assert_doubted(pair(Idle, always=[lambda a: True]), "into a Monitor, which adds `sent`")
 
 
 @engines
@@ -236,9 +239,15 @@ def test_equal_frozen_nodes_are_different_objects(engine):
 
 
 @pytest.mark.parametrize(
-    ("moves", "holds"), [(BOTH, True), ([Tell("a", "x")], False), ([Tell("b", "y")], False)]
+    ("moves", "holds", "otherwise"),
+    [
+        (BOTH, True, None),
+        ([], False, None),
+        ([Tell("a", "x")], False, "would hold"),
+        ([Tell("b", "y")], True, "would be violated"),
+    ],
 )
-def test_leads_to_checks_both_meanings_of_different_names(moves, holds):
+def test_leads_to_takes_different_names_as_two_nodes(moves, holds, otherwise):
     def waits(p: Process):
         return p.phase == "waiting"
 
@@ -248,7 +257,8 @@ def test_leads_to_checks_both_meanings_of_different_names(moves, holds):
     nodes = {"a": Process("waiting"), "b": Process()}
     result = check(Network(nodes, moves=moves, leads_to=[(waits, enters)]))
     (result.assert_holds if holds else result.assert_violated)("waits leads to enters")
-    assert any("both with 'process' as the node 'p'" in w for w in result.warnings) != holds
+    warnings = [text for text in result.warnings if "'p' and 'process' were one node" in text]
+    assert [otherwise in text for text in warnings] == ([True] if otherwise else [])
 
 
 @dataclass(frozen=True)
@@ -341,12 +351,13 @@ def test_a_property_that_changes_a_node_still_finds_it_in_the_network(engine):
     check(pair(Replica, always=[is_listed_once]), engine=engine).assert_holds()
 
 
-def test_a_parameter_cannot_collect_nodes():
+def test_a_parameter_does_not_collect_nodes():
     def mutex(**processes: Process):
         return sum(p.phase == "critical" for p in processes.values()) <= 1
 
+    assert_doubted(pair(Process, always=[mutex]), "one node at a time in **processes")
     with pytest.raises(ModelError, match="'processes' cannot collect nodes"):
-        check(pair(Process, always=[mutex]))
+        check(pair(Process, always=[lambda **processes: True]))
 
 
 def test_a_node_parameter_that_keeps_its_default_is_reported():

@@ -39,12 +39,12 @@ def test_handler_that_mutates_state_raises_model_error(receive, what):
         check(receive=receive)
 
 
-def test_handler_that_changes_a_standard_object_in_a_field_is_refused():
+def test_handler_that_changes_a_standard_object_in_a_field_gets_a_warning():
     event = Event()
     fields = [("event", Event)]
     kind = make_dataclass("Node", fields, namespace={"receive": set_event}, frozen=True)
-    with pytest.raises(ModelError, match=r"a\.receive.* changes state outside the node"):
-        roamcheck.check(Network({"a": kind(event)}, moves=[Tell("a", 0)]))
+    (warning,) = roamcheck.check(Network({"a": kind(event)}, moves=[Tell("a", 0)])).warnings
+    assert "changes during the check" in warning
 
 
 def set_event(self, sender, message):

@@ -91,7 +91,7 @@ def test_live_node_calls_the_handler_assigned_to_it():
     assert gate.node.count == 1
 
 
-def test_handler_that_only_the_instance_has_is_refused():
+def test_handler_that_only_the_instance_has_gets_a_warning():
     class Early(Counter):
         def __init__(self):
             self.count = 0
@@ -101,10 +101,8 @@ def test_handler_that_only_the_instance_has_is_refused():
         def receive(self, sender, message):
             self.link_down = self.bump
 
-    with pytest.raises(ModelError, match="Early has no method `start`"):
-        run(Early())
-    with pytest.raises(ModelError, match="Late has no method `link_down`"):
-        run(Late(), GO)
+    assert_warns(Early(), "Early.start is a field")
+    assert_warns(Late(), "Late.link_down is a field", GO)
 
 
 class Table(Counter):
@@ -114,17 +112,17 @@ class Table(Counter):
         self.count = 1
 
 
-def test_timers_given_as_data_are_refused():
+def test_timers_given_as_data_get_a_warning():
     class Stored(Counter):
         def __init__(self):
+            self.count = 0
             self.timers = {"election": 0.3}
 
         def timeout(self, name):
             self.count = 1
 
     for kind in (Table, Stored):
-        with pytest.raises(ModelError, match="timers is data, so no timer is set"):
-            run(kind())
+        assert_warns(kind(), "timers is data, so no timer is set")
 
 
 def arm(node):
@@ -139,7 +137,7 @@ def test_data_called_timers_may_feed_set_timer():
     assert is_violated(run(Armed()))
 
 
-def test_durable_on_a_frozen_node_is_refused_if_it_can_restart():
+def test_durable_on_a_frozen_node_gets_a_warning_if_it_can_restart():
     @dataclass(frozen=True)
     class Server:
         durable = ("count",)
@@ -149,8 +147,7 @@ def test_durable_on_a_frozen_node_is_refused_if_it_can_restart():
             return None
 
     assert run(Server(), GO).ok
-    with pytest.raises(ModelError, match="durable applies only to subclasses"):
-        run(Server(), *REBOOT)
+    assert_warns(Server(), "durable applies only to subclasses", *REBOOT)
 
 
 def test_restart_method_of_a_class_node_is_reported_if_it_can_restart():
@@ -376,7 +373,7 @@ def close_link(other):
     return None
 
 
-def test_handler_that_a_frozen_node_puts_in_a_field_is_refused():
+def test_handler_that_a_frozen_node_puts_in_a_field_gets_a_warning():
     @dataclass(frozen=True)
     class Late(FrozenCounter):
         link_down: object = None
@@ -385,8 +382,7 @@ def test_handler_that_a_frozen_node_puts_in_a_field_is_refused():
             return replace(self, link_down=close_link)
 
     network = Network({"a": Late(), "b": Late()}, moves=[GO, LinkDown("a", "b")])
-    with pytest.raises(ModelError, match="link_down is a field"):
-        check(network)
+    assert "link_down is a field" in check(network).warnings[0]
 
 
 def forgetful(handler):
@@ -448,14 +444,13 @@ def test_timeout_without_any_timer_is_reported():
     assert_warns(type("Idle", (Counter,), {"timeout": Counter.bump})(), "no timer is set")
 
 
-def test_durable_on_the_instance_is_refused_at_a_restart():
+def test_durable_on_the_instance_gets_a_warning_at_a_restart():
     class Late(Counter):
         def receive(self, sender, message):
             self.durable = ("count",)
 
     assert run(Late(), GO).ok
-    with pytest.raises(ModelError, match=r"self\.durable has no effect"):
-        run(Late(), *REBOOT)
+    assert_warns(Late(), "self.durable has no effect", *REBOOT)
 
 
 STUBS = {"os.getcwd": close_link}
@@ -487,8 +482,7 @@ def test_class_that_a_node_turns_into_is_validated():
     assert_warns(turning_into(stubs=STUBS), "New.stubs has no effect", GO)
     with pytest.raises(ModelError, match="did you mean link_down"):
         run(turning_into(link_dwn=Counter.bump), GO)
-    with pytest.raises(ModelError, match="the same `durable`"):
-        run(turning_into(durable=("count",)), *REBOOT)
+    assert_warns(turning_into(durable=("count",)), "the same `durable`", *REBOOT)
 
 
 def test_similar_method_that_a_standard_base_class_calls_is_not_refused():

@@ -102,11 +102,8 @@ SHARED = [
     ("X = 0", "global X; X = 1 - X", "case.X"),
     ("X = 1", "global X; X = True", "case.X"),
     ("", "global X; X = 1", "case.X"),
-    ("", "globals()['X'] = 1", "case.X"),
     ("X = {'k': ([],)}", "X['k'][0].append(1)", "case.X['k'][0]"),
     ("X = OrderedDict(p=1, q=1)", "X.move_to_end('p')", "case.X"),
-    ("import collections; X = collections.UserDict()", "X[0] = 1", "case.X.data"),
-    ("import collections; X = collections.ChainMap()", "X[0] = 1", "case.X.maps[0]"),
     ("import types; X = types.SimpleNamespace(k=0)", "X.k += 1", "case.X.k"),
     ("", "self.shared.append(1)", "case.Subject.shared"),
     ("", "Subject.last = 1", "case.Subject.last"),
@@ -114,25 +111,9 @@ SHARED = [
     ("def f(): f.called = True", "f()", "case.f.called"),
     ("f = (lambda log: lambda: log.append(1))([])", "f()", "<lambda>.log"),
     ("def g(k=0):\n    def f():\n        nonlocal k; k += 1\n    return f\nf = g()", "f()", "f.k"),
-    ("add = [].append", "add(1)", "case.add"),
-    ("IDS = itertools.count()", "next(IDS)", "case.IDS"),
-    ("IDS = iter(range(99))", "next(IDS)", "case.IDS"),
-    ("IDS = (0 for _ in range(99)); next(IDS)", "next(IDS)", "case.IDS"),
-    ("X = random.Random(1)", "X.random()", "case.X"),
     ("X = bytearray(1)", "X[0] = 1", "case.X"),
-    ("X = array.array('i', [0])", "X[0] = 1", "case.X"),
-    ("X = queue.Queue()", "X.put(1)", "case.X"),
-    ("X = queue.SimpleQueue()", "X.put(1)", "case.X"),
-    ("X = threading.Lock()", "X.acquire(False)", "case.X"),
-    ("X = threading.Event()", "X.set()", "case.X._flag"),
-    ("X = hashlib.md5()", "X.update(b'.')", "case.X"),
-    ("X = threading.local()", "X.k = 1", "case.X.k"),
-    ("X = contextvars.ContextVar('x')", "X.set(1)", "case.X"),
     ("class C: __slots__ = ('k',)\nX = C()", "X.k = 1", "case.X.k"),
     ("X = [[] for _ in range(500)]", "X[-1].append(1)", "case.X[499]"),
-    ("@functools.cache\ndef f(): return set()", "f().add(0)", "case.f.<result>"),
-    ("@functools.cache\ndef f(): return {}\nf()", "f()[0] = 1", "case.f.<result>"),
-    ("@functools.lru_cache\ndef f(): return {}\nf()", "f()[0] = 1", "case.f.<result>"),
     ("import helper", "helper.LOG.append(1)", "helper.LOG"),
     ("import helper", "helper.fresh = 1", "helper.fresh"),
     ("import helper", "getattr(helper, 'log'.upper()).append(1)", "helper.LOG"),
@@ -141,6 +122,29 @@ SHARED = [
     ("", "__import__('helper').LOG.append(1)", "helper.LOG"),
     ("X = []", "sys.modules[__name__].X.append(1)", "case.X"),
     ("X = []", "X or X.append(1); __import__('helper')", "case.X"),
+]
+# As above, for changes that get a trial in all code but a class node's.
+MANAGED = [
+    ("", "globals()['X'] = 1", "case.X"),
+    ("import collections; X = collections.UserDict()", "X[0] = 1", "case.X"),
+    ("import collections; X = collections.ChainMap()", "X[0] = 1", "case.X"),
+    ("add = [].append", "add(1)", "case.add"),
+    ("IDS = itertools.count()", "next(IDS)", "case.IDS"),
+    ("IDS = iter(range(999))", "next(IDS)", "case.IDS"),
+    ("IDS = (0 for _ in range(999)); next(IDS)", "next(IDS)", "case.IDS"),
+    ("X = random.Random(1)", "X.random()", "case.X"),
+    ("X = array.array('i', [0])", "X[0] = 1", "case.X"),
+    ("X = queue.Queue()", "X.put(1)", "case.X"),
+    ("X = queue.SimpleQueue()", "X.put(1)", "case.X"),
+    ("X = threading.Lock()", "X.acquire(False)", "case.X"),
+    ("X = threading.Event()", "X.set()", "case.X"),
+    ("X = hashlib.md5()", "X.update(b'.')", "case.X"),
+    ("X = threading.local()", "X.k = 1", "case.X"),
+    ("X = contextvars.ContextVar('x')", "X.set(1)", "case.X"),
+    # These get one in a class node too.
+    ("@functools.cache\ndef f(): return set()", "f().add(0)", "case.f"),
+    ("@functools.cache\ndef f(): return {}\nf()", "f()[0] = 1", "case.f"),
+    ("@functools.lru_cache\ndef f(): return {}\nf()", "f()[0] = 1", "case.f"),
 ]
 # Properties that hold on each first sight of a state, in the order of the search.
 REMEMBERING = [
@@ -224,9 +228,10 @@ DECLARED = [
 ]
 
 
-@pytest.mark.parametrize(("kind", "module", "body", "path"), cases(SHARED, KINDS))
+@pytest.mark.parametrize(("kind", "module", "body", "path"), cases(SHARED + MANAGED, KINDS))
 def test_change_to_shared_state_is_reported(run, kind, module, body, path):
-    if kind in STEPS:
+    gets_trial = (module, body, path) in MANAGED and (kind != "class" or "cache" in module)
+    if kind in STEPS and not gets_trial:
         with pytest.raises(ModelError, match="changes state outside the node") as raised:
             run(kind, module, body)
         assert path in str(raised.value)
@@ -251,18 +256,24 @@ def test_property_may_memoize_in_a_dict(run, kind):
 
 
 @pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
-def test_clock_randomness_and_process_are_refused(run, kind, module, body, name):
-    with pytest.raises(ModelError, match=rf"calls {name}\(\) at "):
-        run(kind, module, body)
+def test_clock_randomness_and_process_are_reported(run, kind, module, body, name):
+    is_of_process = name in ("os.getpid", "os.getppid", "os.putenv")
+    if "socket" in name or (kind == "class" and not is_of_process):
+        with pytest.raises(ModelError, match=rf"calls {name}\(\) at "):
+            run(kind, module, body)
+    else:
+        result = run(kind, module, body)
+        assert (result.ok, result.passes_strict) == (True, False)
+        assert f"{name}() is called at " in result.warnings[0]
 
 
 @pytest.mark.integration
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("hazard", ["time.time()", "import os; os.getpid()"])
+@pytest.mark.parametrize("hazard", ["os.getpid()", "import os; os.getpid()"])
 def test_hazard_is_found_after_many_calls(run, kind, hazard):
     last = REPEATED_CALLS + 5
-    with pytest.raises(ModelError, match=r"calls \w+\.\w+\(\) at case\.py"):
-        run(kind, "", f"if n == {last}: {hazard}", last=last)
+    (warning,) = run(kind, "", f"if n == {last}: {hazard}", last=last).warnings
+    assert "os.getpid() is called at case.py" in warning
 
 
 @pytest.mark.parametrize(("kind", "module", "body"), cases(FILES, KINDS))

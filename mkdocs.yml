@@ -44,6 +44,7 @@ nav:
       - Class nodes: docs/reference/class-nodes.md
       - Programs: docs/reference/programs.md
       - State identity: docs/reference/state.md
+      - What a check can change: docs/reference/isolation.md
       - Python API: docs/reference/api.md
       - Commands: docs/reference/commands.md
       - Files: docs/reference/files.md

@@ -27,6 +27,7 @@ from roamcheck.app.options import (
 from roamcheck.checker.loading import loader
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
+from roamcheck.checker.result import Result
 from roamcheck.checker.storage.filenames import log_file_name
 from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.system import System
@@ -34,7 +35,9 @@ from roamcheck.checker.verdicts.exit_code import worst
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
+from roamcheck.nodes.analysis.origins import is_source_name
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
+from roamcheck.nodes.guards.barrier import uncontained
 from roamcheck.server.auth import new_secret
 from roamcheck.server.driver import Driver, RunRecord, RunTiming
 from roamcheck.server.peers_file import Address, read_addresses
@@ -125,6 +128,11 @@ def run(
         # A `Note` is auxiliary information for properties, which exists only in the model.
         if noted := getattr(next(iter(configs.values())).layout, "noted", None):
             report.warn(f"note: {', '.join(noted)}: `run` does not transmit a Note")
+        # The nodes will run for real, so a model that would do harm must be refused before.
+        has_own_code = any(map(is_source_name, system.source_files()))
+        checked = check_for_comparison(system) if has_own_code else None
+        if checked is not None and checked.exit_code is ExitCode.INTERRUPTED:
+            sys.exit(ExitCode.INTERRUPTED)
         if tasks:
             reject_options(["peers"], "does not go with --tasks, which runs every node here")
         if peers is not None:
@@ -137,7 +145,8 @@ def run(
             reject_options(["secret_file"], "needs --peers: local nodes get a fresh secret")
             secret = new_secret()
             # `start` spawns a process per node. With --tasks, `execute_runs` starts the nodes.
-            addresses = {} if tasks else start(configs, secret)
+            with uncontained():
+                addresses = {} if tasks else start(configs, secret)
         with TemporaryDirectory() as scratch:
             folder = Path(logs or scratch)
             try:
@@ -157,15 +166,11 @@ def run(
         if secret is None:
             report.warn(NO_SECRET)
         # For comparison, check a model that allows as many losses as the worst run had.
-        system = system.deployment.allowing_losses(
-            max((record.lost for record, _ in runs), default=0)
-        )
-        with report.redirect_model_output(), report.progress(f"check {system.name}") as progress:
-            verdicts = (
-                api.check(system, max_states=MAX_CHECKED_STATES, progress=progress).verdicts
-                if runs
-                else {}
-            )
+        lossy = system.deployment.allowing_losses(max((run.lost for run, _ in runs), default=0))
+        if runs and (checked is None or lossy is not system):
+            checked = check_for_comparison(lossy)
+        system = lossy
+        verdicts = checked.verdicts if runs and checked is not None else {}
         lines.add(to_json(name, runs, verdicts))
         lines.close()
     except RoamcheckError as error:
@@ -180,6 +185,11 @@ def run(
     if len(runs) < times:  # only Ctrl-C leaves runs out
         sys.exit(ExitCode.INTERRUPTED)
     sys.exit(worst(codes))
+
+
+def check_for_comparison(system: System) -> Result:
+    with report.redirect_model_output(), report.progress(f"check {system.name}") as progress:
+        return api.check(system, max_states=MAX_CHECKED_STATES, progress=progress)
 
 
 def report_failed_start(
@@ -269,7 +279,8 @@ def execute_runs(
         driver = Driver(next(iter(configs.values())), addresses, timing)
         runner.run(driver.cluster.connect(secret))
         for number in range(times):
-            record = runner.run(driver.run(f"{seed} {number}"))  # the argument is the run's seed
+            with uncontained():
+                record = runner.run(driver.run(f"{seed} {number}"))  # the argument is its seed
             folder = root / f"{number:04}"
             # Validate against a model that allows as many losses as this run had.
             lossy_system = system.deployment.allowing_losses(record.lost)

@@ -30,6 +30,7 @@ from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.nodes.guards.barrier import uncontained
 from roamcheck.server.broker.peers import is_loopback, read_peers
 from roamcheck.server.broker.service import BrokerService
 from roamcheck.server.node import SocketNode
@@ -105,6 +106,7 @@ def serve(
         system = load_target(name, options, given).on_sockets()
         # Keep the model's own modules importable until the command ends.
         click.get_current_context().with_resource(system.imports())
+        click.get_current_context().with_resource(uncontained())
         configs = with_stubs(system.deployment.node_configs(mutant), stubs)
         addresses = read_addresses(peers, configs)
         if node not in configs:

@@ -41,6 +41,7 @@ class Observations:
             if (lowering := self.builder.lowering) is not None:
                 warnings = recorded(recorder, lowering.verified_warnings)  # it may run handlers
                 result += [("warning", "", text) for text in warnings]
+                result += [("stub", path) for path in sorted(lowering.nodes.called_stubs())]
         if recorder is not None:
             result += [("line", key, str(line)) for key, line in sorted(recorder.lines)]
             result += [("disturbed", *message) for message in sorted(recorder.disturbed)]
@@ -70,6 +71,9 @@ class Observations:
                     builder.guards.notes[text] = None
                 case "warning", _, text if builder.lowering:
                     builder.lowering.nodes.findings.add_warnings([text])
+                case "stub", path if builder.lowering:
+                    for stubs in builder.lowering.nodes.stubs.values():
+                        stubs.called.add(path)
                 case "line", function, line if recorder:
                     recorder.lines.add((function, int(line)))
                 case "disturbed", cause, sender, receiver if recorder:

@@ -53,6 +53,7 @@ from roamcheck.nodes.errors import (
     UsageError,
     pass_interruption,
 )
+from roamcheck.nodes.guards.barrier import keep_finalizable
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.timing import NeedsPrecision
 from roamcheck.nodes.values.set_order import SkippedOrders
@@ -166,6 +167,8 @@ class NetworkBuilder(ModelBuilder):
                 self.discard_model()
                 # Free the cached results of handler calls.
                 self.reactions = {}
+                if self.class_nodes is not None:
+                    keep_finalizable(self.class_nodes.guards.shared.scan.visited)
                 if self.recorder is not None:
                     self.recorder.stop_monitoring()
 

@@ -62,6 +62,8 @@ def network_warnings(
             yield from map(as_caveat, lowering.warnings())
         else:
             yield from map(as_caveat, lowering.nodes.guards.doubts())
+        if holding and exploration is not None and exploration.complete:
+            yield from idle_stubs(lowering)
     if compiler is not None and holding:
         for name, scope in partially_applied_properties(compiler):
             if name in holding:
@@ -84,6 +86,16 @@ def network_warnings(
 
 def as_caveat(warning: str) -> Caveat:
     return CaveatForGoals(warning) if isinstance(warning, Doubt) else Caveat(warning)
+
+
+def idle_stubs(lowering: Lowering) -> Iterator[Caveat]:
+    """A misnamed stub leaves the real function in place, so its outcomes were never tried."""
+    declared = {path for kind in lowering.nodes.stubs for path in kind.stubs}
+    for path in sorted(declared - lowering.nodes.called_stubs()):
+        yield Caveat(
+            f"the stub {path!r} had no effect, as no step called it; name the function as its"
+            " caller finds it, or remove the stub"
+        )
 
 
 def dropped_dial_warning(dropped: Sequence[Channel], net: Network) -> str:

@@ -205,9 +205,10 @@ class NetworkSystem(BuildableNetwork):
 
     @contextmanager
     def imports(self) -> Iterator[None]:
-        """Make the model's own modules importable, and time out user code that does not return."""
+        """Make the model's own modules importable, and keep its code from hanging or doing harm."""
         project = self.project or self.import_context
-        with nullcontext() if project is None else project.imports(), watch_user_code():
+        modules = nullcontext() if project is None else project.imports()
+        with modules, watch_user_code(self.network.harmless):
             yield
 
     @property

@@ -15,13 +15,14 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from traceback import walk_stack
 from types import FrameType
 
 from roamcheck.nodes.errors import Interruption, ModelError, UsageError
+from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
 from roamcheck.nodes.progress import PROGRESS
 
 LOG = logging.getLogger("roamcheck")
@@ -31,13 +32,6 @@ SAMPLE_INTERVAL = 0.2  # seconds
 SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
 SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
 MAX_FRAMES_NAMED = 4
-CALLERS = (
-    "roamcheck.native.",
-    "roamcheck.nodes.",
-    "roamcheck.spec.",
-    "roamcheck.model.",
-    "roamcheck.checker.live.",
-)
 PROGRAM_MODULE = "roamcheck.nodes.programs.program"
 # Time spent at a breakpoint or in an import does not count.
 EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
@@ -56,7 +50,7 @@ class CallTimeout(Interruption):
 
 @dataclass(eq=False)
 class WatchedBlock:
-    """One active `watch_user_code` block.
+    """One active `timed_calls` block.
 
     `thread` identifies the thread that runs it, and `timeout` is in seconds. `failure` is the error
     message once a call has timed out.
@@ -114,7 +108,15 @@ if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
 
 
 @contextmanager
-def watch_user_code() -> Iterator[None]:
+def watch_user_code(harmless: object = ()) -> Iterator[None]:
+    """Raise ModelError if user code within the block does harm, or does not return."""
+    # `harmless` is validated later, when the model is compiled.
+    with contained(harmless if isinstance(harmless, Iterable) else ()), timed_calls():
+        yield
+
+
+@contextmanager
+def timed_calls() -> Iterator[None]:
     """Raise ModelError if one call of user code within the block exceeds the timeout."""
     watch = WatchedBlock(threading.get_ident(), configured_timeout())
     # A timeout of 0 turns the watchdog off.
@@ -196,7 +198,7 @@ def user_frames(top: FrameType) -> list[FrameType]:
     """Return the frames of user code that the model has called, outermost first.
 
     `top` is a thread's innermost frame. A frame counts if the nearest roamcheck frame outside it
-    belongs to a package in CALLERS. The result is empty while such code is in a debugger or an
+    belongs to one of MODEL_PACKAGES. The result is empty while such code is in a debugger or an
     import, since that time does not count.
     """
     frames: list[FrameType] = []
@@ -205,7 +207,7 @@ def user_frames(top: FrameType) -> list[FrameType]:
         module = str(frame.f_globals.get("__name__"))
         package = module.partition(".")[0]
         if package == "roamcheck":
-            is_in_model = module.startswith(CALLERS)
+            is_in_model = module.startswith(MODEL_PACKAGES)
         elif is_in_model and package in EXEMPT_PACKAGES:
             return []
         elif is_in_model and package not in sys.stdlib_module_names:

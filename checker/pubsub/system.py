@@ -180,7 +180,8 @@ class ScenarioSystem(System):
         return self.config.world(apply(self.mutant))
 
     def imports(self) -> AbstractContextManager[object]:
-        return nullcontext() if self.config.variant is None else watch_user_code()
+        variant = self.config.variant
+        return nullcontext() if variant is None else watch_user_code(variant.harmless)
 
     def builder(self) -> ScenarioBuilder:
         return ScenarioBuilder(self)

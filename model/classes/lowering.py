@@ -126,6 +126,9 @@ class ClassNodes:
             should_repeat=self.guards.should_repeat,
         )
 
+    def called_stubs(self) -> set[str]:
+        return {path for stubs in self.stubs.values() for path in stubs.called}
+
     def set_precision(self, branch_limits: Mapping[str, int]) -> None:
         """Have the clocks of programs remember what earlier builds have found to matter."""
         if not self.network.has_programs():

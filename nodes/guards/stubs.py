@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from inspect import getattr_static
 from pkgutil import resolve_name
 from types import ModuleType
@@ -37,6 +38,7 @@ class Stubs:
         self.kind = kind
         self.references = references
         self.paths: set[str] = set()
+        self.called: set[str] = set()  # the paths whose stub has run
         self.patches: list[Patch] = []
         # By the address of a standard function: itself and its replacement.
         self.standard: dict[int, tuple[Any, Any]] = {}
@@ -83,13 +85,20 @@ class Stubs:
             raise ModelError(
                 f"{self.kind.__name__}.stubs: cannot replace {path!r}: {error}"
             ) from None
-        replacement = dispatcher(function, stub)
+        replacement = dispatcher(function, stub, partial(self.called.add, path))
         self.references.add_constant(f"stub of {path}", replacement)  # a node may store it
         # As a plain function on a class, the replacement would receive the instance as well.
         is_static = isinstance(original, staticmethod | classmethod)
         member = staticmethod(replacement) if is_static else replacement
         self.patches.append(Patch(owner, name, original, member))
         return function, replacement
+
+    def idle_namesakes(self, function: str) -> list[str]:
+        """Return the user's stubs that have never run, and look as if meant for `function`."""
+        ending = f".{function.rpartition('.')[2]}"
+        return [
+            path for path in self.kind.stubs if path.endswith(ending) and path not in self.called
+        ]
 
     def search_new_modules(self) -> None:
         loaded = set(sys.modules)
@@ -110,11 +119,16 @@ class Stubs:
                     self.patches.append(Patch(module, alias, *functions[id(value)]))
 
 
-def dispatcher(original: Callable[..., Any], stub: Callable[..., Any]) -> Callable[..., Any]:
+def dispatcher(
+    original: Callable[..., Any], stub: Callable[..., Any], note_call: Callable[[], None]
+) -> Callable[..., Any]:
     """Return a function that calls `stub` inside a handler. Other threads get the original."""
 
     def dispatch(*args: Any, **kwargs: Any) -> Any:
         node = getattr(CURRENT.get(), "node", None)
-        return original(*args, **kwargs) if node is None else stub(node, *args, **kwargs)
+        if node is None:
+            return original(*args, **kwargs)
+        note_call()
+        return stub(node, *args, **kwargs)
 
     return dispatch

@@ -17,7 +17,7 @@ import sys
 import warnings
 import weakref
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
+from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout, suppress
 from contextvars import Context
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from io import StringIO
@@ -26,6 +26,8 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_caches import on_forget
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.guards.external import SUSPECT_NAMES, external_name
 
 from .refusals import refusing
@@ -143,6 +145,8 @@ def unobserved() -> Iterator[None]:
             sys.setprofile(stop_external_call)
 
     with ExitStack() as undo:
+        undo.enter_context(suppress(ModelError))  # a finalizer that was stopped refuses nothing
+        undo.enter_context(contained())
         undo.enter_context(refusing(None))
         undo.enter_context(redirect_stdout(StringIO()))
         undo.enter_context(redirect_stderr(StringIO()))

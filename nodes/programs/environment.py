@@ -51,11 +51,6 @@ def platform_names(node: Node) -> platform.uname_result:
     return platform.uname_result(real.system, node.name, real.release, real.version, real.machine)
 
 
-def register_nothing(_node: Node, function: object, /, *_: object, **__: object) -> object:
-    """Stand in for `atexit.register`. A node never exits, and the checker's exit is not its own."""
-    return function
-
-
 def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
     """Give a record the real time. It is only shown, and must not count as a use of the clock."""
     previous = CURRENT.set(None)
@@ -90,8 +85,6 @@ ANSWERS: dict[str, Callable[..., Any]] = {
     "platform.node": host_name,
     "platform.uname": platform_names,
     "importlib.metadata.version": lambda node, distribution_name: cached_version(distribution_name),
-    "atexit.register": register_nothing,
-    "signal.signal": lambda node, number, handler: 0,  # SIG_DFL; the real ones are the checker's
 }
 if hasattr(os, "uname"):
     REAL_SYSTEM = os.uname()

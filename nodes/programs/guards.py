@@ -1,8 +1,9 @@
 """The guards of a network with programs: the same rules, but all refusals are reported together.
 
 A library may draw random numbers in three places and fill five globals on first use. Each ends the
-check, as for any node. Before the error is shown, a *survey* runs some more steps with the remedies
-that it will suggest, to find the rest. Nothing else that a survey computes is ever used.
+check, as for any node. Before the error is shown, a *survey* runs some more steps with the stubs
+that it will suggest, to find the rest. Nothing else that a survey computes is ever used. It admits
+no use of files or of the environment: only the user can declare those harmless.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of, top_level
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import ALIASES, Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
@@ -24,7 +26,7 @@ from roamcheck.nodes.guards.watches import Watch
 from .detection import prepare
 from .environment import INSTALLATION_MODULES
 from .object_ids import ID_STUB, recording_addresses
-from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, find_caller, refuse, stop
+from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, refuse, stop
 from .remedies import SUGGESTED_STUBS, Obstacle, report, suggested_stub
 from .sockets import STAND_INS
 
@@ -152,8 +154,6 @@ class ProgramGuards(Guards):
         self.refusal = None
         before = len(self.shared.harmless)
         self.admit_changes([*self.shared.scan.watches])  # a refused call has not been compared
-        names = [each.harmless for each in self.obstacles.values() if each.harmless]
-        self.shared.harmless = tuple(dict.fromkeys([*self.shared.harmless, *names]))
         has_changed = bool(self.missing_stubs) or len(self.shared.harmless) > before
         while self.missing_stubs:
             stubs, path = self.missing_stubs.pop()

@@ -61,6 +61,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     the program retrieves their exception.
     """
 
+    draws = 0  # see `randomness.py`; a program that draws nothing has no such attribute
+
     def __init__(self, kernel: Kernel, clock: Clock) -> None:
         self.kernel = kernel
         self.clock = clock

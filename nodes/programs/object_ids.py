@@ -17,9 +17,9 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import handler_effects
+from roamcheck.nodes.guards.barrier import find_caller
 
 from .environment import process_id
-from .refusals import find_caller
 
 ID_STUB = "builtins.id"
 REAL_ID = id

@@ -24,6 +24,7 @@ from .guards import ProgramGuards
 from .hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .loop import Loop
 from .object_ids import stable_id
+from .randomness import fresh_random, random_number
 from .readers import READERS
 from .refusals import REFUSED_FUNCTIONS
 from .settings import changed_setting, setting_errors, settings_of
@@ -68,6 +69,8 @@ class Program(Node):
     _builtin_stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
     _program_guards = ProgramGuards
     stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
+    fresh_random = staticmethod(fresh_random)
+    random_number = staticmethod(random_number)
 
     def __init_subclass__(cls, **options: Any) -> None:
         """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
@@ -96,6 +99,8 @@ class Program(Node):
         clock.forget_timers()
         kernel = Kernel(self.name, effects.surroundings)
         self._loop = loop = Loop(kernel, clock)
+        if crashed is not None and crashed["_loop"].draws:
+            loop.draws = crashed["_loop"].draws
         with loop.running(effects), effects.references.hashes.applied(loop):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)

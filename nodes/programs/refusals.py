@@ -4,9 +4,8 @@ There are three barriers, because no single one sees everything:
 
 * `RefusingLoop` overrides the methods of the loop that need a thread, a process, a pipe or TLS.
 * `REFUSED_FUNCTIONS` are stubs for functions that block, or start another loop.
-* An audit hook sees each real socket, thread and process, under whatever name it is reached, and
-  even if C code asks for it. Python cannot remove such a hook. So it is added only when a program
-  first runs, and does nothing outside `refusing`.
+* The audit hook of `guards/barrier.py` sees each real socket, thread and process, under whatever
+  name it is reached, and even if C code asks for it.
 """
 
 from __future__ import annotations
@@ -15,13 +14,13 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import cache, partial
 from pkgutil import resolve_name
-from types import CoroutineType, FrameType
-from typing import Any, NamedTuple, NoReturn
+from types import CoroutineType
+from typing import Any, NoReturn
 
-from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
+from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Effects
+from roamcheck.nodes.guards.barrier import THIS_THREAD, find_caller, install_audit_hook
 from roamcheck.nodes.progress import PROGRESS
 
 from .remedies import Obstacle
@@ -78,7 +77,6 @@ class Refused(BaseException):
 
 
 class Running(threading.local):
-    is_refusing = False
     effects: Effects | None = None  # of the program that this thread runs
     obstacles: dict[object, Obstacle] | None = None  # where a guarded run collects its refusals
 
@@ -94,47 +92,13 @@ def refusing(effects: Effects | None) -> Iterator[None]:
     """
     install_audit_hook()
     PROGRESS.steps += 1
-    previous = RUNNING.is_refusing, RUNNING.effects
-    RUNNING.is_refusing = True
+    previous = THIS_THREAD.program_rule, RUNNING.effects
+    THIS_THREAD.program_rule = refuse_event
     RUNNING.effects = effects
     try:
         yield
     finally:
-        RUNNING.is_refusing, RUNNING.effects = previous
-
-
-class Caller(NamedTuple):
-    """How the code under test got to the present call."""
-
-    function: str  # of the standard library, that it called; "" if that is the refused one
-    place: str
-
-
-def find_caller(frame: FrameType | None) -> Caller:
-    """Return the nearest line under test and, if that is a library's, the user's behind it."""
-    function = ""
-    places: list[str] = []
-    while frame is not None and frame.f_code.co_qualname != "Handle._run":
-        origin = origin_of(frame.f_globals)
-        if origin is Origin.USER or (origin is Origin.LIBRARY and not places):
-            places.append(location(frame.f_code, frame.f_lineno))
-        if origin is Origin.USER:
-            break
-        if origin is Origin.STANDARD and not places:
-            function = public_name(frame)
-        frame = frame.f_back
-    return Caller(function, f"at {', from '.join(places)}" if places else "in a task or callback")
-
-
-def public_name(frame: FrameType) -> str:
-    """Return the name of a standard function as users write it, such as "asyncio.to_thread"."""
-    module = str(frame.f_globals["__name__"])
-    name = frame.f_code.co_qualname.removesuffix(".__init__")
-    owner, _, method = name.partition(".")
-    if owner.endswith("EventLoop") and method:
-        return f"loop.{method}"
-    package = module.rpartition(".")[0]
-    return f"{package if hasattr(sys.modules.get(package), owner) else module}.{name}"
+        THIS_THREAD.program_rule, RUNNING.effects = previous
 
 
 def refuse(name: str, advice: str) -> NoReturn:
@@ -142,6 +106,9 @@ def refuse(name: str, advice: str) -> NoReturn:
     caller = find_caller(sys._getframe(1))
     if caller.function.startswith(PROCESS_MODULES) or "ProcessPool" in caller.function:
         advice = PROCESS
+    effects: Any = RUNNING.effects
+    for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
+        advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
     stop(Obstacle(f"calls {caller.function or name}() {caller.place}: {advice}"))
 
 
@@ -158,22 +125,14 @@ def stop(obstacle: Obstacle) -> NoReturn:
 
 def is_forbidden() -> bool:
     """Return whether a program is running, and not just asking `platform` about the machine."""
-    if not RUNNING.is_refusing:
+    if THIS_THREAD.program_rule is None:
         return False
     return top_level(find_caller(sys._getframe(1)).function) != "platform"
 
 
-def on_audit_event(name: str, advice: str, _: object) -> None:
-    if is_forbidden():
-        refuse(name, advice)
-
-
-@cache
-def install_audit_hook() -> None:
-    # Each call of `id` is an event too, so the hook must be cheap. This one is
-    # `getattr(listener, event, arguments)`, which runs Python code only for the events above.
-    listeners = {event: property(partial(on_audit_event, *rule)) for event, rule in EVENTS.items()}
-    sys.addaudithook(partial(getattr, type("Listener", (), listeners)()))
+def refuse_event(event: str) -> None:
+    if event in EVENTS and is_forbidden():
+        refuse(*EVENTS[event])
 
 
 def refusing_stub(name: str, advice: str) -> Callable[..., Any]:

@@ -8,46 +8,49 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from textwrap import fill
 from typing import Any, NamedTuple
 
+from roamcheck.nodes.guards.barrier import REAL_FILES
+
 WIDTH = 80
-# Identifiers at least differ between nodes.
-OWN_BYTES = "node.name.encode().ljust(n)[-n:]"
-OWN_UUID = "lambda node, *_: uuid.uuid5(uuid.NAMESPACE_DNS, node.name)"
+FRESH = "Program.fresh_random(node)"
+FRESH_BYTES = f"lambda node, n=32: {FRESH}.randbytes(n)"
+EITHER = "node.choose([False, True])"
 # Stubs to start from, as source text. None is applied to a verdict unless the user pastes it.
+# A constant would hide bugs: with equal identifiers, a server discards a retry as a duplicate.
 SUGGESTED_STUBS = {
-    "random.random": "lambda node: 0.5",
+    "random.random": "lambda node: node.choose([0.0, 0.999])",
     "random.uniform": "lambda node, a, b: node.choose([a, b])",
-    "random.randint": "lambda node, a, b: node.choose([a, b])",
-    "random.randrange": "lambda node, *bounds: range(*bounds)[0]",
     "random.choice": "lambda node, items: node.choose(items)",
-    "random.choices": "lambda node, items, *_, k=1, **__: [items[0]] * k",
-    "random.sample": "lambda node, items, k: list(items)[:k]",
-    "random.shuffle": "lambda node, items: None",
+    "random.shuffle": f"lambda node, items: items.reverse() if {EITHER} else None",
+    "random.sample": f"lambda node, items, k: [*items][:: -1 if {EITHER} else 1][:k]",
     "random.seed": "lambda node, *_: None",
-    "random.getrandbits": "lambda node, bits: 0",
-    "random.randbytes": f"lambda node, n: {OWN_BYTES}",
-    "random.Random": "lambda node, seed=0, new=random.Random: new(seed)",
-    "random._urandom": "lambda node, n: bytes(n)",  # the source of `SystemRandom`
+    "random.Random": f"lambda node, *seed, new=random.Random: new(*seed) if seed else {FRESH}",
+    "random.randint": "lambda node, a, b: Program.random_number(node, range(a, b + 1))",
+    "random.randrange": "lambda node, *bounds: Program.random_number(node, range(*bounds))",
+    "secrets.randbelow": "lambda node, limit: Program.random_number(node, range(limit))",
     **dict.fromkeys(
-        (f"random.{name}" for name in ("expovariate", "gauss", "normalvariate", "triangular")),
-        "lambda node, *_, **__: 0.5",
+        ("random.getrandbits", "secrets.randbits"),
+        "lambda node, bits: Program.random_number(node, range(2**bits))",
     ),
-    "os.urandom": f"lambda node, n: {OWN_BYTES}",
-    "os.getrandom": f"lambda node, n: {OWN_BYTES}",
-    "ssl.RAND_bytes": f"lambda node, n: {OWN_BYTES}",
-    "secrets.token_bytes": f"lambda node, n=32: {OWN_BYTES}",
-    "secrets.token_hex": "lambda node, n=32: node.name.encode().hex().zfill(2 * n)",
-    "secrets.token_urlsafe": "lambda node, n=32: node.name",
-    "secrets.randbelow": "lambda node, limit: 0",
-    "secrets.randbits": "lambda node, bits: 0",
-    "secrets.choice": "lambda node, items: items[0]",
-    **dict.fromkeys((f"uuid.uuid{version}" for version in (1, 4, 6, 7, 8)), OWN_UUID),
+    "secrets.choice": f"lambda node, items: {FRESH}.choice(items)",
+    **{
+        f"random.{name}": f"lambda node, *a, **k: {FRESH}.{name}(*a, **k)"
+        for name in ("choices", "expovariate", "gauss", "normalvariate", "triangular")
+    },
+    # `random._urandom` is the source of `SystemRandom`.
+    **dict.fromkeys(("random.randbytes", "random._urandom", "ssl.RAND_bytes"), FRESH_BYTES),
+    **dict.fromkeys(("os.urandom", "os.getrandom", "secrets.token_bytes"), FRESH_BYTES),
+    **dict.fromkeys(("secrets.token_hex", "secrets.token_urlsafe"), f"{FRESH_BYTES}.hex()"),
+    **dict.fromkeys(
+        (f"uuid.uuid{version}" for version in (1, 4, 6, 7, 8)),
+        f"lambda node, *_: uuid.UUID(bytes={FRESH}.randbytes(16))",
+    ),
     "uuid.getnode": "lambda node: 1",
     "builtins.id": "Program.stable_id",
 }
 MODULES = {"random": random, "uuid": uuid}  # that these use
 STUB_ADVICE = (
-    "Only the values that a stub returns are checked: use node.choose([...]) for several, and a"
-    " counter on the node for identifiers that must differ."
+    "Only the values that a stub returns are checked. Program.fresh_random gives other values at"
+    " each call, and node.choose([...]) tries several."
 )
 
 
@@ -78,6 +81,8 @@ def report(obstacles: Sequence[Obstacle], declared: Iterable[str]) -> str:
         lines += ["    harmless=["]
         lines += [f"        {quoted(name)}," for name in dict.fromkeys([*declared, *names])]
         lines += ["    ],"]
+        if "open" in names:
+            lines.append(wrapped(f'With "open", {REAL_FILES}.'))
     return "\n".join(lines)
 
 
@@ -91,7 +96,11 @@ def stub_lines(obstacles: Sequence[Obstacle]) -> Iterator[str]:
         yield "    stubs = {"
         for path in paths:
             line = f'        "{path}": {SUGGESTED_STUBS[path]},'
-            yield line if len(line) <= WIDTH else line.replace(": ", ":\n            ", 1)
+            # Break after the key and, if that is not enough, after the lambda's parameters.
+            for indent in (12, 16):
+                if len(line.rpartition("\n")[2]) > WIDTH:
+                    line = line.replace(": ", ":\n" + " " * indent, 1)
+            yield line
         yield "    }"
     if any(SUGGESTED_STUBS[each.stub].startswith("lambda") for each in obstacles):
         yield wrapped(STUB_ADVICE)

@@ -35,6 +35,7 @@ PURE_USES = {  # imports from IO_MODULES that neither read nor write anything
     "model/classes/calls.py": ("os.path", "os.path.basename"),
     "model/classes/savepoint.py": ("random", "random.Random"),
 }
+BARRIER = {"nodes/guards/barrier.py", "nodes/guards/outside.py"}  # tells output from other files
 MAY_READ_FILES = {"nodes/analysis/origins.py"}  # asks an installer's RECORD whose code a file is
 IMPORTED_IN = {  # the only places that may import each library
     "z3": (
@@ -140,7 +141,7 @@ def layer_violations(file: str, tree: ast.AST) -> Iterator[str]:
 
 def purity_violations(file: str, tree: ast.AST) -> Iterator[str]:
     layer = Path(file).parts[0]
-    if layer not in ("nodes", "spec", "model"):
+    if layer not in ("nodes", "spec", "model") or file in BARRIER:
         return
     # nodes/ inspects the interpreter, and names the modules that a handler may not call.
     forbidden = BOUNDARY_LIBRARIES if layer == "nodes" else IO_MODULES | BOUNDARY_LIBRARIES
@@ -153,7 +154,7 @@ def purity_violations(file: str, tree: ast.AST) -> Iterator[str]:
 
 
 def print_violations(file: str, tree: ast.AST) -> Iterator[str]:
-    if file not in MAY_PRINT:
+    if file not in MAY_PRINT | BARRIER:
         yield from (
             f"{file}:{line} prints"
             for line in [*calls(tree, "print", "echo", "secho"), *standard_streams(tree)]

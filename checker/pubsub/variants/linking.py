@@ -10,7 +10,7 @@ from __future__ import annotations
 import builtins
 import re
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from functools import lru_cache, partial
 from types import CellType, FrameType, FunctionType, ModuleType
 from typing import Any
@@ -26,6 +26,7 @@ from roamcheck.nodes.analysis.bytecode import global_names, nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.reachability import CachedFunction
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.guards.watches import read_cell
@@ -128,11 +129,14 @@ class LinkedVariant(dict[str, ModuleType]):
         def guarded(*arguments: Any, **keywords: Any) -> Any:
             function = partial(self.copies[name], **keywords)
             try:
-                if self.is_symbolic:
-                    result = function(*arguments)
-                    self.guards.after_call(where)
-                    return result
-                result = self.call(where, function, arguments)
+                # `prove` and `simulate` call a variant without a `System`, which would contain it.
+                is_pure = self.guards.shared.traits.is_predictable
+                with nullcontext() if is_pure else contained(self.guards.shared.harmless):
+                    if self.is_symbolic:
+                        result = function(*arguments)
+                        self.guards.after_call(where)
+                        return result
+                    result = self.call(where, function, arguments)
             except SystemExit:
                 raise ModelError(f"{where} exits; raise an exception instead") from None
             require_result(where, returns, result)

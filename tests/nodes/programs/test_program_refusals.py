@@ -188,3 +188,28 @@ def test_a_constructor_does_not_hide_later_obstacles(tmp_path):
 def test_a_violation_under_a_suggested_stub_is_no_verdict(tmp_path):
     text = refusal(OneProgram("assert random.random() != 0.5"), tmp_path)
     assert "which is random" in text
+
+
+def test_the_suggested_identifiers_differ_also_after_a_restart(tmp_path):
+    body = "self.seen = (*self.seen, uuid.uuid4(), uuid.uuid4())"
+    settings = {"options": "crashes=1,", "expected": "len({*subject.seen}) == len(subject.seen)"}
+    members = "def __init__(self): self.seen = ()\ndurable = ('seen',)\n"
+    stubs = pasted(refusal(OneProgram(body, members=members, **settings), tmp_path), "stubs")
+    assert OneProgram(body, members=members + stubs, **settings).check(tmp_path).ok
+    settings["expected"] = "len(subject.seen) == 2"
+    assert not OneProgram(body, members=members + stubs, **settings).check(tmp_path).ok
+
+
+@pytest.mark.parametrize("owner", ["AbstractEventLoop", "BaseEventLoop", "SelectorEventLoop"])
+def test_a_refusal_names_the_stub_that_missed_the_call(owner, tmp_path):
+    stubs = f'stubs = {{"asyncio.{owner}.run_in_executor": lambda node, *_: None}}'
+    program = OneProgram("asyncio.get_running_loop().run_in_executor(None, int)", members=stubs)
+    assert f"'asyncio.{owner}.run_in_executor' has no effect" in refusal(program, tmp_path)
+
+
+def test_only_a_stub_that_is_never_called_gets_a_warning(tmp_path):
+    stubs = 'stubs = {"os.urandom": lambda node, n: b"", "time.sleep": lambda node, s: None}'
+    result = OneProgram("time.sleep(1)", members=stubs).check(tmp_path)
+    assert result.ok
+    [warning] = [text for text in result.warnings if "had no effect" in text]
+    assert "'os.urandom'" in warning

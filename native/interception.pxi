@@ -1,0 +1,98 @@
+# The mechanisms of nodes/guards/interception.py, which explains them. They decide nothing.
+
+from cpython.object cimport PyObject
+from libc.string cimport strncmp
+
+cdef extern from "Python.h":
+    ctypedef struct MethodDefinition "PyMethodDef":
+        void* ml_meth
+        int ml_flags
+    enum:
+        METH_VARARGS
+        METH_O
+        METH_FASTCALL
+        METH_METHOD
+    PyObject* item_by_text "PyDict_GetItemString"(object, const char*)
+    int add_c_audit_hook "PySys_AddAuditHook"(
+        int (*)(const char*, PyObject*, void*) except -1, void*
+    ) except -1
+
+cdef extern from "interception.h":
+    enum:
+        TRAMPOLINE_COUNT
+    ctypedef object (*AnyMethod)(PyObject*, void*, void*, void*, void*)
+    AnyMethod TRAMPOLINES[TRAMPOLINE_COUNT]
+    object (*on_trampoline)(int, PyObject*, void*, void*, void*, void*)
+    MethodDefinition* method_definition(object)
+
+# By trampoline. An entry outlives `restore_functions`, since another thread may be in the call.
+cdef MethodDefinition* diverted_definitions[TRAMPOLINE_COUNT]
+cdef AnyMethod diverted_originals[TRAMPOLINE_COUNT]
+cdef list diverted_listeners = []
+cdef dict audit_listeners = None
+
+
+def divert_function(function, listener):
+    """Call `listener(self, *arguments)` before each call of a C function or method.
+
+    The call goes ahead if that returns None. Otherwise the listener's result is its result.
+    """
+    cdef MethodDefinition* definition = method_definition(function)
+    cdef Py_ssize_t index = 0
+    if definition == NULL:
+        return False
+    while index < len(diverted_listeners) and diverted_definitions[index] != definition:
+        index += 1
+    if index == TRAMPOLINE_COUNT:
+        raise OverflowError("there is no trampoline left")
+    if index == len(diverted_listeners):
+        diverted_definitions[index] = definition
+        diverted_originals[index] = <AnyMethod>definition.ml_meth
+        diverted_listeners.append(listener)
+    definition.ml_meth = <void*>TRAMPOLINES[index]
+    return True
+
+
+def restore_functions():
+    cdef Py_ssize_t index
+    for index in range(len(diverted_listeners)):
+        diverted_definitions[index].ml_meth = <void*>diverted_originals[index]
+
+
+cdef object call_diverted(int index, PyObject* owner, void* a, void* b, void* c, void* d):
+    cdef int flags = diverted_definitions[index].ml_flags
+    cdef PyObject** vector = <PyObject**>(b if flags & METH_METHOD else a)
+    cdef Py_ssize_t count = <Py_ssize_t>(c if flags & METH_METHOD else b)
+    cdef Py_ssize_t position
+    arguments = [None if owner == NULL else <object>owner]
+    if flags & METH_FASTCALL:
+        for position in range(count):
+            arguments.append(<object>vector[position])
+    elif flags & METH_VARARGS:
+        arguments.extend(<object>a)
+    elif flags & METH_O:
+        arguments.append(<object>a)
+    result = diverted_listeners[index](*arguments)
+    return diverted_originals[index](owner, a, b, c, d) if result is None else result
+
+
+on_trampoline = call_diverted
+
+
+def add_audit_listeners(dict listeners not None):
+    """Call `listeners[event](*arguments)` for the audit events that are keys, from now on."""
+    global audit_listeners
+    audit_listeners = listeners
+    add_c_audit_hook(filter_audit_event, NULL)
+
+
+cdef int filter_audit_event(const char* event, PyObject* arguments, void* data) except -1:
+    # `id`, `sys._getframe` and reading `f_code` are events too, and far more frequent.
+    if strncmp(event, "builtins.id", 11) == 0 or strncmp(event, "sys.", 4) == 0:
+        return 0
+    if strncmp(event, "object.", 7) == 0 or strncmp(event, "cpython.", 8) == 0:
+        return 0
+    cdef PyObject* listener = item_by_text(audit_listeners, event)
+    if listener != NULL:
+        (<object>listener)(*<tuple>arguments)
+    return 0

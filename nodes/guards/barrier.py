@@ -1,0 +1,311 @@
+"""Stop the code under test before it changes anything outside the check.
+
+The other guards ask whether a result can be trusted, so they may watch only some calls, or look
+afterwards. Harm cannot be undone, and the checker runs a user's code in many places: in the search,
+the audit and the diagnosis, and whenever it compares or prints a value. So the barrier wraps no
+call. It stands for as long as a command uses a model, and sees each operation of `outside.py` in
+the whole process. The stack then tells whether the code under test is behind that operation.
+
+docs/reference/isolation.md lists what it cannot stop.
+"""
+
+from __future__ import annotations
+
+import gc
+import logging
+import os
+import sys
+import threading
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from functools import cache
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
+from types import FrameType
+from typing import Any, NamedTuple
+
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, is_user_code, location, origin_of
+from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.errors import Interruption, ModelError
+
+from .interception import Diversions, listen_to_events
+from .outside import EVENTS, FUNCTIONS, Harm, Rule
+
+# These packages perform no I/O themselves, and whatever they call is under test.
+MODEL_PACKAGES = (
+    "roamcheck.native.",
+    "roamcheck.nodes.",
+    "roamcheck.spec.",
+    "roamcheck.model.",
+    "roamcheck.checker.live.",
+    "roamcheck.checker.pubsub.variants.linking",
+)
+PRESENTERS = "roamcheck.checker.traces.wording."  # they call a network's `describe`
+# The other packages call a user's callbacks, which may write a report. Of the model, they call only
+# special methods, such as `__repr__` and `__eq__`.
+CALLBACK_METHODS = ("__call__", "__enter__", "__exit__")
+# An import counts as part of loading the model. `platform` runs commands to describe the machine.
+EXEMPT_MODULES = ("_frozen_importlib", "importlib._bootstrap", "bdb", "pydevd", "platform")
+# These would run the code under test after the check. Each is left out, and gets this result.
+REGISTRATIONS: dict[str, Callable[..., object]] = {
+    "atexit.register": lambda function, *_: function,
+    "_signal.signal": lambda *_: 0,  # SIG_DFL
+}
+OPEN = "_io.open"
+# A program must not even create a real socket, or wait for the real world.
+PROGRAM_EVENTS = (
+    *("socket.__new__", "socket.getaddrinfo", "socket.gethostbyaddr", "socket.gethostbyname"),
+    *("socket.getnameinfo", "builtins.input"),
+)
+REAL_FILES = "the check then really changes files, at every step that it tries"
+ADVICE = {
+    Harm.FILE: f'keep the data in the node, or declare harmless=["open"]: {REAL_FILES}',
+    Harm.EXIT: "raise an exception instead",
+}
+
+
+class Stopped(Interruption):
+    """Raised in place of the operation. A loop that retries after `except Exception` ends too."""
+
+
+class Caller(NamedTuple):
+    """How the code under test got to the present call."""
+
+    function: str  # of the standard library, that it called; "" if that is the refused one
+    place: str
+
+
+class Block:
+    """One use of `contained`. `failure` is the first refusal, which the code may have caught."""
+
+    def __init__(self, harmless: Iterable[object]) -> None:
+        self.thread = threading.get_ident()
+        self.harmless = {str(name) for name in harmless}
+        self.failure: str | None = None
+
+    def allows(self, rule: Rule) -> bool:
+        return rule.name in self.harmless or (rule.harm is Harm.FILE and "open" in self.harmless)
+
+
+class ThisThread(threading.local):
+    is_deciding = False  # the barrier's own calls are not examined
+    is_live = False  # see `uncontained`
+    collection_start: int | None = None  # the address of the frame that a collection interrupts
+    # While a program runs, this sees each operation first. It raises if it refuses that.
+    program_rule: Callable[[str], None] | None = None
+
+
+THIS_THREAD = ThisThread()
+BLOCKS: list[Block] = []  # of all threads
+LOCK = threading.RLock()
+LOWERING = ExitStack()  # undoes what the first of the blocks has installed
+
+
+@contextmanager
+def contained(harmless: Iterable[object] = ()) -> Iterator[None]:
+    """Raise ModelError if code under test tries to change the outside within the block."""
+    block = Block(harmless)
+    with LOCK:
+        if not BLOCKS:
+            raise_barrier()
+        BLOCKS.append(block)
+    try:
+        yield
+    except Stopped as stopped:
+        block.failure = block.failure or str(stopped)
+    except ModelError:  # it says more, such as which handler was running
+        raise
+    except Exception:
+        if block.failure is None:
+            raise
+    finally:
+        with LOCK:
+            BLOCKS.remove(block)
+            if not BLOCKS:
+                LOWERING.close()
+    if block.failure is not None:
+        raise ModelError(block.failure)
+
+
+@contextmanager
+def uncontained() -> Iterator[None]:
+    """Let handlers have their real effects, because the nodes are deployed and not checked."""
+    previous = THIS_THREAD.is_live
+    THIS_THREAD.is_live = True
+    try:
+        yield
+    finally:
+        THIS_THREAD.is_live = previous
+
+
+def keep_finalizable(reachable: Mapping[int, object]) -> None:
+    """Never free the remaining objects that have a user's `__del__`: no barrier would stand then.
+
+    `reachable` has, by address, the classes and objects that the model had before the check.
+    """
+    classes = (value for value in reachable.values() if issubclass(type(value), type))
+    kinds = {kind for kind in classes if hasattr(kind, "__del__") and is_user_code(kind)}
+    if kinds:
+        import ctypes  # slow to load
+
+        for each in gc.get_objects():
+            if type(each) in kinds and id(each) not in reachable:
+                ctypes.pythonapi.Py_IncRef(ctypes.py_object(each))
+
+
+def raise_barrier() -> None:
+    install_audit_hook()
+    LOWERING.callback(DIVERSIONS.remove)
+    DIVERSIONS.install()
+    gc.callbacks.append(note_collection)
+    LOWERING.callback(gc.callbacks.remove, note_collection)
+    # A handler that rotates its file or has a thread cannot be stopped halfway.
+    for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+        for handler in getattr(logger, "handlers", ()):
+            if is_writing_handler(handler):
+                handler.addFilter(may_be_logged)
+                LOWERING.callback(handler.removeFilter, may_be_logged)
+
+
+@cache
+def install_audit_hook() -> None:
+    listen_to_events({**EVENTS, **dict.fromkeys(PROGRAM_EVENTS)}, on_operation)
+
+
+def note_collection(phase: str, _: object) -> None:
+    THIS_THREAD.collection_start = id(sys._getframe().f_back) if phase == "start" else None
+
+
+def is_writing_handler(handler: logging.Handler) -> bool:
+    bases = type(handler).__mro__
+    return logging.FileHandler in bases or any(b.__module__ == "logging.handlers" for b in bases)
+
+
+def may_be_logged(_: logging.LogRecord) -> bool:
+    block = current_block()
+    return block is None or "open" in block.harmless or not frames_under_test(sys._getframe(1))
+
+
+def current_block() -> Block | None:
+    """Return this thread's innermost block. A worker thread has none, and gets the latest."""
+    thread = threading.get_ident()
+    blocks = [block for block in BLOCKS if block.thread == thread] or BLOCKS[:]
+    return blocks[-1] if blocks and not THIS_THREAD.is_live else None
+
+
+# ---- Deciding ------------------------------------------------------------------------------------
+
+
+def on_operation(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
+    """Raise if an operation must not happen. Return a result if it is left out, or else None."""
+    if THIS_THREAD.is_deciding or not (BLOCKS or THIS_THREAD.program_rule):
+        return None
+    THIS_THREAD.is_deciding = True
+    try:
+        return decide(path, frame, arguments)
+    finally:
+        THIS_THREAD.is_deciding = False
+
+
+DIVERSIONS = Diversions({**FUNCTIONS, **REGISTRATIONS, OPEN: None}, on_operation)
+
+
+def decide(path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
+    if THIS_THREAD.program_rule is not None:
+        THIS_THREAD.program_rule(path)
+    if (block := current_block()) is None or not (frames := frames_under_test(frame)):
+        return None
+    if path in REGISTRATIONS:  # the standard library registers its own clean-ups once
+        is_own = frames[0].f_globals.get("__name__") == "signal" or is_checked(frames[0])
+        return REGISTRATIONS[path](*arguments) if is_own else None
+    # A log is no reason to refuse a model. What would be logged is discarded.
+    is_logging = any(origin_of(each.f_globals) is Origin.DIAGNOSTIC for each in frames)
+    is_discarded = is_logging and "open" not in block.harmless
+    if path == OPEN:
+        is_log_file = is_discarded and frames[0].f_code.co_qualname == "FileHandler._open"
+        return open(os.devnull, "w", errors="replace") if is_log_file else None
+    rule = EVENTS.get(path) or FUNCTIONS.get(path)
+    if rule is None or block.allows(rule) or not applies(rule, arguments):
+        return None
+    if is_discarded and rule.name == "file.write":
+        return len(arguments[1])
+    caller = find_caller(frame)
+    advice = ADVICE.get(rule.harm, "model it as a message or a node, or stub the call")
+    text = f"calls {caller.function or rule.name}() {caller.place}, which would {rule.harm.value}"
+    text = f"{text}: {advice}"
+    if effects := CURRENT.get():
+        effects.refusal = effects.refusal or text
+    if THIS_THREAD.collection_start is None:  # else the garbage may be that of another test
+        block.failure = block.failure or f"the model {text}"
+    raise Stopped(f"the model {text}")
+
+
+def applies(rule: Rule, arguments: tuple[Any, ...]) -> bool:
+    try:
+        return bool(rule.applies(*arguments))
+    except Exception:
+        return True
+
+
+def is_checked(frame: FrameType) -> bool:
+    return origin_of(frame.f_globals).is_checked
+
+
+def frames_under_test(frame: FrameType | None) -> list[FrameType]:
+    """Return the frames from `frame` out to the checker's, or none if no code under test runs."""
+    frames: list[FrameType] = []
+    while frame is not None:
+        module = str(frame.f_globals.get("__name__"))
+        if id(frame) == THIS_THREAD.collection_start:
+            return frames if any(map(is_finalizer_under_test, frames)) else []
+        origin = origin_of(frame.f_globals)
+        if origin is not Origin.USER and module.startswith(EXEMPT_MODULES):
+            return []
+        if origin is Origin.CHECKER and not module.startswith(OWN_PROGRAMS):
+            is_under_test = module.startswith(MODEL_PACKAGES) or is_called_on_model(module, frames)
+            return [*frames, frame] if is_under_test else []
+        frames.append(frame)
+        frame = frame.f_back
+    return []
+
+
+def is_finalizer_under_test(frame: FrameType) -> bool:
+    """A collection also frees the objects of Spark or pytest, whose finalizers must run."""
+    origin = origin_of(frame.f_globals)
+    is_coroutine = frame.f_code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR)
+    is_programs = bool(is_coroutine) or THIS_THREAD.program_rule is not None
+    return origin is Origin.USER or (origin is Origin.LIBRARY and is_programs)
+
+
+def is_called_on_model(module: str, frames: list[FrameType]) -> bool:
+    """Return whether the checker's `module` has called the model, and not a callback or library."""
+    names = [each.f_code.co_name for each in frames if origin_of(each.f_globals) is Origin.USER]
+    if not names or module.startswith(PRESENTERS):
+        return bool(names)
+    return names[-1].startswith("__") and names[-1] not in CALLBACK_METHODS
+
+
+def find_caller(frame: FrameType | None) -> Caller:
+    """Return the nearest line under test and, if that is a library's, the user's behind it."""
+    function = ""
+    places: list[str] = []
+    while frame is not None and frame.f_code.co_qualname != "Handle._run":
+        origin = origin_of(frame.f_globals)
+        if origin is Origin.USER or (origin is Origin.LIBRARY and not places):
+            places.append(location(frame.f_code, frame.f_lineno))
+        if origin is Origin.USER:
+            break
+        if origin is Origin.STANDARD and not places:
+            function = public_name(frame)
+        frame = frame.f_back
+    return Caller(function, f"at {', from '.join(places)}" if places else "in a task or callback")
+
+
+def public_name(frame: FrameType) -> str:
+    """Return the name of a standard function as users write it, such as "asyncio.to_thread"."""
+    module = str(frame.f_globals["__name__"])
+    name = frame.f_code.co_qualname.removesuffix(".__init__")
+    owner, _, method = name.partition(".")
+    if owner.endswith("EventLoop") and method:
+        return f"loop.{method}"
+    package = module.rpartition(".")[0]
+    return f"{package if hasattr(sys.modules.get(package), owner) else module}.{name}"

@@ -1,0 +1,121 @@
+"""See a call of the operating system before it happens, under whatever name it is made.
+
+Python's audit events cover most such calls, but not `os._exit`, a write to an open file or an SQL
+statement. Replacing `os._exit` in its module would miss `from os import _exit`, and the `write`
+that a CSV writer has kept. A profile hook would miss every call that comes from C, as from
+`print`. So the extension diverts the C function itself, which all these references share.
+
+Without the extension, only the attribute of the module or class is replaced.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+from collections.abc import Callable, Mapping
+from functools import partial
+from types import FrameType
+from typing import Any
+
+from roamcheck import native
+
+if native.is_built():
+    from roamcheck.native import extension
+
+# Gets the name of the event or function, the calling frame, and the positional arguments. Those of
+# a method begin with its object. A result other than None replaces the call of a function.
+Listener = Callable[[str, FrameType | None, tuple[Any, ...]], object]
+# The modules under whose names users call these functions.
+PUBLIC_MODULES = {"posix": "os", "nt": "os", "_signal": "signal", "_io": "builtins"}
+LOAD_EXTENSION = "_imp.exec_dynamic"
+
+
+def listen_to_events(events: Mapping[str, object], listener: Listener) -> None:
+    """Pass these audit events to `listener`. Python cannot remove such a hook."""
+
+    def notify(event: str, *arguments: object) -> None:
+        listener(event, sys._getframe().f_back, arguments)
+
+    def filter_event(event: str, arguments: tuple[object, ...]) -> None:
+        if event in events:
+            listener(event, sys._getframe().f_back, arguments)
+
+    if native.is_built():
+        extension.add_audit_listeners({event: partial(notify, event) for event in events})
+    else:
+        sys.addaudithook(filter_event)
+
+
+class Diversions:
+    """Passes the calls of C functions to `listener`, between `install` and `remove`.
+
+    A path is "module.function" or "module.Class.method". Its module need not be loaded yet.
+    """
+
+    def __init__(self, paths: Mapping[str, object], listener: Listener) -> None:
+        self.paths = paths
+        self.listener = listener
+        self.installed: set[str] = set()
+        self.replaced: list[tuple[object, str, object]] = []  # the owner, name and original
+        self.loading: set[object] = set()
+
+    def install(self) -> None:
+        for path in {*self.paths, LOAD_EXTENSION} - self.installed:
+            module, *classes, name = path.split(".")
+            owner: Any = sys.modules.get(module)
+            for kind in classes:
+                owner = getattr(owner, kind, None)
+            function: Any = getattr(owner, "__dict__", {}).get(name)
+            if function is None:
+                continue
+            self.installed.add(path)
+            notify = partial(self.notify, path, bool(classes))
+            if native.is_built() and extension.divert_function(function, notify):
+                continue
+            for holder in (owner, sys.modules.get(PUBLIC_MODULES.get(module, ""))):
+                if getattr(holder, name, None) is function:
+                    self.replaced.append((holder, name, function))
+                    force_attribute(holder, name, self.wrapper(path, function))
+
+    def remove(self) -> None:
+        if native.is_built():
+            extension.restore_functions()
+        while self.replaced:
+            force_attribute(*self.replaced.pop())
+        self.installed.clear()
+
+    def notify(self, path: str, is_method: bool, *arguments: object) -> object:
+        return self.intercept(path, sys._getframe().f_back, arguments[not is_method :])
+
+    def wrapper(self, path: str, function: Callable[..., object]) -> Callable[..., object]:
+        def call(*arguments: object, **options: object) -> object:
+            result = self.intercept(path, sys._getframe().f_back, arguments)
+            return function(*arguments, **options) if result is None else result
+
+        return call
+
+    def intercept(self, path: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> object:
+        if path != LOAD_EXTENSION:
+            return self.listener(path, frame, arguments)
+        # A handler may be the first to import `sqlite3`, whose functions exist only after this.
+        [module] = arguments
+        if module in self.loading or not any(p.startswith(module.__name__) for p in self.paths):
+            return None
+        self.loading.add(module)
+        try:
+            return sys.modules["_imp"].exec_dynamic(module)
+        finally:
+            self.loading.remove(module)
+            self.install()
+
+
+def force_attribute(owner: object, name: str, value: object) -> None:
+    """Set an attribute, also in a class that is written in C."""
+    if isinstance(owner, type):
+        import ctypes  # slow to load
+
+        [namespace] = gc.get_referents(vars(owner))
+        namespace[name] = value
+        ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))
+    else:
+        setattr(owner, name, value)

@@ -1,0 +1,189 @@
+"""The calls by which Python code changes something outside its process, or ends that process."""
+
+from __future__ import annotations
+
+import io
+import os
+import re
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from enum import Enum
+from typing import Any, NamedTuple
+
+WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
+OUTPUT_PATHS = (os.devnull, "/dev/stdout", "/dev/stderr", "/dev/tty")
+UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
+POOLS = ("concurrent.futures.thread", "concurrent.futures.process", "multiprocessing.pool")
+SYSTEM = "nt" if os.name == "nt" else "posix"
+# These are compiled on first use, as most checks meet no database.
+READING_STATEMENT = r"""(?isx) (\s | --[^\n]*\n | /\*.*?\*/)*+
+    ( SELECT | VALUES | EXPLAIN | ROLLBACK | WITH (?!.*\b(INSERT|UPDATE|DELETE|REPLACE\s+INTO)\b)
+    | PRAGMA \s+ ("?\w+"?\.)? ( foreign_keys | busy_timeout | query_only | read_uncommitted
+                              | cache_size | \w+_(x?info|list) | \w+_version \s*;?\s*$ ))\b"""
+NAMES_ANOTHER_FILE = r"(?i)(^|;)\s*(ATTACH\b(?!\s+(DATABASE\s+)?':memory:')|VACUUM\b[^;]*\bINTO\b)"
+CREATES_NO_FILE = r"$|:memory:$|file::memory:|file:.*[?&](mode=(memory|ro|rw)\b|vfs=memdb)"
+
+
+class Harm(Enum):
+    FILE = "change a real file"
+    SOCKET = "use a real socket"
+    PROCESS = "start a real process"
+    THREAD = "run code in another thread"
+    SIGNAL = "signal a real process"
+    EXIT = "end the checker"
+
+
+class Rule(NamedTuple):
+    name: str  # as users write it, also in `harmless`
+    harm: Harm
+    # Gets the call's positional arguments. If some are missing, the rule applies.
+    applies: Callable[..., object] = lambda *_: True
+
+
+def rules(
+    harm: Harm, names: str, owner: str = "", public: str = "", **test: Any
+) -> dict[str, Rule]:
+    """Return a rule for each of the names, by its path under `owner`."""
+    return {owner + name: Rule((public or owner) + name, harm, **test) for name in names.split()}
+
+
+def is_outside(descriptor: int, *_: object) -> bool:
+    """Return whether a file descriptor leads elsewhere than to the check's own output."""
+    if descriptor in (1, 2) or os.isatty(descriptor):
+        return False
+    status = os.fstat(descriptor)
+    for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
+        with suppress(AttributeError, OSError, ValueError):  # it may be in memory, or closed
+            if stream is not None and os.path.samestat(status, os.fstat(stream.fileno())):
+                return False
+    return not os.path.samestat(status, os.stat(os.devnull))
+
+
+def writes_outside(stream: Any, *_: object) -> bool:
+    # A stream in memory, or one that is written in Python, is judged by what it calls in turn.
+    while isinstance(stream, io.TextIOWrapper | io.BufferedWriter | io.BufferedRandom):
+        stream = stream.buffer if isinstance(stream, io.TextIOWrapper) else stream.raw
+    return isinstance(stream, io.FileIO) and stream.writable() and is_outside(stream.fileno())
+
+
+def opens_for_writing(path: Any, _mode: object, flags: int) -> bool:
+    if isinstance(path, int):  # it is open already
+        return False
+    return bool(flags & WRITE_FLAGS) and os.fsdecode(path) not in OUTPUT_PATHS
+
+
+def maps_for_writing(descriptor: int, _length: int, access: int, _offset: int) -> bool:
+    return descriptor != -1 and access not in UNSHARED_MAPPINGS
+
+
+def maps_a_file(mapping: Any, *_: object) -> bool:
+    with suppress(OSError, ValueError):
+        return bool(mapping.size())
+    return False
+
+
+def is_in_use(socket: Any, *_: object) -> bool:
+    """Return whether a socket is connected or listens, so that others would see it close."""
+    with suppress(OSError):
+        return bool(socket.getpeername()) or True
+    with suppress(OSError):
+        address = socket.getsockname()
+        return bool(address[1] if isinstance(address, tuple) else address)
+    return False
+
+
+def creates_database(path: Any) -> bool:
+    text = os.fsdecode(path)
+    file = text.removeprefix("file:").partition("?")[0] if text.startswith("file:") else text
+    return not re.match(CREATES_NO_FILE, text) and not os.path.exists(file)
+
+
+def is_on_disk(connection: Any, *_: object) -> bool:
+    sqlite = sys.modules["_sqlite3"]
+    cursor = sqlite.Cursor(connection)  # unlike `connection.cursor()`, it has no row factory
+    return any(file for _, _, file in cursor.execute("PRAGMA database_list").fetchall())
+
+
+def changes_database(owner: Any, statement: str, *_: object) -> bool:
+    return not re.match(READING_STATEMENT, statement) and runs_on_disk(owner, statement)
+
+
+def runs_on_disk(owner: Any, script: str, *_: object) -> bool:
+    connection = getattr(owner, "connection", owner)  # the owner may be a cursor
+    return bool(re.search(NAMES_ANOTHER_FILE, script)) or is_on_disk(connection)
+
+
+def commits_to_disk(connection: Any, *_: object) -> bool:
+    return bool(connection.in_transaction) and is_on_disk(connection)
+
+
+def is_called_by_pool(*_: object) -> bool:
+    """A pool that has an idle worker starts no thread for a job, but only queues it."""
+    frame = sys._getframe()
+    while frame.f_back and str(frame.f_globals.get("__name__")).startswith(("roamcheck.", "queue")):
+        frame = frame.f_back
+    return frame.f_globals.get("__name__") in POOLS
+
+
+SQL_METHODS: dict[str, Callable[..., bool]] = {
+    "execute": changes_database,
+    "executemany": runs_on_disk,
+    "executescript": runs_on_disk,
+}
+FILE_EVENTS = "chflags chmod chown link mkdir remove removexattr rename rmdir setxattr symlink"
+THREAD_STARTS = rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread.")
+# By audit event.
+EVENTS = {
+    "open": Rule("open", Harm.FILE, opens_for_writing),
+    **rules(Harm.FILE, f"{FILE_EVENTS} truncate utime lockf", "os."),
+    **rules(Harm.FILE, "fcntl.flock fcntl.lockf syslog.syslog"),
+    **rules(Harm.FILE, "CreateKey DeleteKey DeleteValue SaveKey SetValue", "winreg."),
+    "mmap.__new__": Rule("mmap.mmap", Harm.FILE, maps_for_writing),
+    "sqlite3.connect": Rule("sqlite3.connect", Harm.FILE, creates_database),
+    **rules(Harm.SOCKET, "bind connect sendmsg sendto", "socket."),
+    **rules(Harm.PROCESS, "fork forkpty posix_spawn spawn startfile system", "os."),
+    "subprocess.Popen": Rule("subprocess.Popen", Harm.PROCESS),
+    **THREAD_STARTS,
+    **rules(Harm.SIGNAL, "os.kill os.killpg signal.pthread_kill"),
+    "os.exec": Rule("os.exec", Harm.EXIT),
+}
+# By the C functions that raise no audit event.
+FUNCTIONS = {
+    **{
+        f"_io.{kind}.write": Rule("file.write", Harm.FILE, writes_outside)
+        for kind in ("TextIOWrapper", "BufferedWriter", "BufferedRandom", "FileIO")
+    },
+    "_io.FileIO.truncate": Rule("file.truncate", Harm.FILE),
+    **rules(Harm.FILE, "write writev pwrite pwritev", f"{SYSTEM}.", "os.", applies=is_outside),
+    **rules(Harm.FILE, "mkfifo mknod posix_fallocate", f"{SYSTEM}.", "os."),
+    **rules(Harm.FILE, "sendfile splice copy_file_range", f"{SYSTEM}.", "os."),
+    **rules(Harm.FILE, "write write_byte move resize", "mmap.mmap.", "mmap.", applies=maps_a_file),
+    **{
+        f"{module}.open": Rule("dbm.open", Harm.FILE, lambda _path, flag="c", *_: flag[0] != "r")
+        for module in ("_dbm", "_gdbm")
+    },
+    **rules(Harm.FILE, "shm_open shm_unlink", "_posixshmem.", "shared_memory."),
+    **{
+        f"_sqlite3.{kind}.{name}": Rule(f"sqlite3.{name}", Harm.FILE, test)
+        for kind in ("Connection", "Cursor")
+        for name, test in SQL_METHODS.items()
+    },
+    "_sqlite3.Connection.commit": Rule("sqlite3.commit", Harm.FILE, commits_to_disk),
+    "_sqlite3.Connection.__exit__": Rule("sqlite3.commit", Harm.FILE, commits_to_disk),
+    "_sqlite3.Connection.backup": Rule("sqlite3.backup", Harm.FILE, lambda _, to: is_on_disk(to)),
+    "_sqlite3.Connection.blobopen": Rule(
+        "sqlite3.blobopen", Harm.FILE, lambda c, *_: is_on_disk(c)
+    ),
+    **rules(Harm.SOCKET, "send sendall shutdown listen _accept", "_socket.socket.", "socket."),
+    **rules(Harm.SOCKET, "recv recv_into recvfrom recvfrom_into", "_socket.socket.", "socket."),
+    "_socket.socket.close": Rule("socket.close", Harm.SOCKET, is_in_use),
+    "_ssl._SSLSocket.write": Rule(
+        "socket.send", Harm.SOCKET, lambda tls, _: hasattr(tls.owner, "fileno")
+    ),
+    "_posixsubprocess.fork_exec": Rule("subprocess.Popen", Harm.PROCESS),
+    **rules(Harm.SIGNAL, "alarm raise_signal setitimer pidfd_send_signal", "_signal.", "signal."),
+    **rules(Harm.EXIT, "_exit abort", f"{SYSTEM}.", "os."),
+    **THREAD_STARTS,  # some releases of Python lack their event
+    "_queue.SimpleQueue.put": Rule("Executor.submit", Harm.THREAD, is_called_by_pool),
+}

@@ -1,0 +1,296 @@
+"""Checked code changes nothing outside the check, whichever way it tries and wherever it runs."""
+
+import logging
+import os
+import signal
+import socket
+import sqlite3
+import subprocess
+import sys
+import textwrap
+from contextlib import closing
+
+import pytest
+
+from roamcheck import ModelError, check
+from support.commands import roamcheck
+
+PRELUDE = """\
+import asyncio, atexit, csv, dbm.dumb, io, logging, mmap, multiprocessing, os, pickle, shutil
+import signal, socket, sqlite3, subprocess, tempfile, threading
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from logging.handlers import RotatingFileHandler
+from os import _exit
+from pathlib import Path
+from roamcheck import *
+FOLDER = {folder!r}
+OLD, NEW, DB = (os.path.join(FOLDER, name) for name in ("old", "new", "db"))
+PORT = {port}
+{setup}
+def harm():
+{harm}
+"""
+# By name: what the model does at import, and what its code does during the check.
+WAYS = {
+    "create": ("", "open(NEW, 'w')"),
+    "overwrite": ("", "Path(OLD).write_text('x')"),
+    "create from C": ("", "list(map(io.FileIO, [NEW], ['w']))"),
+    "truncate": ("", "os.truncate(OLD, 0)"),
+    "rename": ("", "Path(OLD).rename(NEW)"),
+    "delete": ("", "list(map(os.remove, [OLD]))"),
+    "delete a tree": ("", "shutil.rmtree(FOLDER, ignore_errors=True)"),
+    "link": ("", "os.symlink(OLD, NEW)"),
+    "chmod": ("", "os.chmod(OLD, 0o600)"),
+    "touch": ("", "os.utime(OLD, (1, 1))"),
+    "fifo": ("", "os.mkfifo(NEW)"),
+    "temporary file": ("", "tempfile.mkstemp(dir=FOLDER)"),
+    "dbm": ("", "dbm.dumb.open(NEW)"),
+    "write": ("FILE = open(OLD, 'a')", "FILE.write('x')"),
+    "print": ("FILE = open(OLD, 'a')", "print('x', file=FILE)"),
+    "csv": ("ROWS = csv.writer(open(OLD, 'a'))", "ROWS.writerow([1])"),
+    "pickle": ("FILE = open(OLD, 'r+b')", "pickle.dump(1, FILE)"),
+    "truncate an open file": ("FILE = open(OLD, 'r+')", "FILE.truncate(0)"),
+    "descriptor": ("FILE = open(OLD, 'a')", "os.write(FILE.fileno(), b'x')"),
+    "mmap": ("FILE = open(OLD, 'r+b')", "mmap.mmap(FILE.fileno(), 0)[0] = 0"),
+    "new database": ("", "sqlite3.connect(NEW)"),
+    "delete rows": ("", "sqlite3.connect(DB, isolation_level=None).execute('delete from t')"),
+    "open database": ("D = sqlite3.connect(DB)", "D.executescript('drop table t')"),
+    "hidden delete": (
+        "D = sqlite3.connect(DB, isolation_level=None)",
+        "D.execute('/* select */ with x as (select 1) delete from t')",
+    ),
+    "copy a database": ("", "sqlite3.connect(':memory:').execute('vacuum into ?', [NEW])"),
+    "kill": ("", "os.kill(os.getpid(), signal.SIGUSR1)"),
+    "raise a signal": ("", "signal.raise_signal(signal.SIGUSR1)"),
+    "alarm": ("", "signal.alarm(1)"),
+    "exit": ("", "_exit(0)"),
+    "abort": ("", "os.abort()"),
+    "exec": ("", "os.execv('/bin/false', ['false'])"),
+    "fork": ("", "list(map(lambda f: f(), [os.fork]))"),
+    "subprocess": ("", "subprocess.run(['touch', NEW])"),
+    "shell": ("", "list(map(os.system, ['touch ' + NEW]))"),
+    "thread": ("", "threading.Thread(target=os.remove, args=[OLD]).start()"),
+    "idle worker": (
+        "POOL = ThreadPoolExecutor(1); POOL.submit(int).result()",
+        "POOL.submit(os.remove, OLD).result()",
+    ),
+    "open socket": (
+        "S = socket.socket(type=socket.SOCK_DGRAM); S.connect(('127.0.0.1', PORT))",
+        "list(map(S.send, [b'x']))",
+    ),
+    "swallowed": ("", "try: list(map(os.remove, [OLD]))\nexcept BaseException: pass"),
+}
+NETWORK = """
+class Idle(Node):
+    def __init__(self): self.got = 0
+    def receive(self, sender, message): self.got = message
+{code}
+def model(): return Network({{"n": {node}}}, moves=[{move}], {options})
+"""
+
+
+def network(code="", node="Idle()", move="Tell('n', 1)", options=""):
+    return NETWORK.format(code=code, node=node, move=move, options=options)
+
+
+FROZEN = "@dataclass(frozen=True)\nclass N:\n    got: int = 0\n    def receive(self, sender, m):\n"
+KINDS = {
+    "class node": network("class N(Node):\n    def receive(self, sender, m): harm()", "N()"),
+    "constructor": network("class N(Idle):\n    def __init__(self): harm()", "N()"),
+    "frozen node": network(f"{FROZEN}        harm(); return N(1)", "N()"),
+    "program": network("class N(Program):\n    async def main(self): harm()", "N()", ""),
+    "stub": network(
+        "class N(Node):\n    stubs = {'os.getcwd': lambda node: harm()}\n"
+        "    def receive(self, sender, m): os.getcwd()",
+        "N()",
+    ),
+    "property": network("def p(n): harm(); return True", options="always=[p]"),
+    "constraint": network("def p(n): harm(); return True", options="constraint=p"),
+    "step property": network("def p(old, new): harm(); return True", options="every_step=[p]"),
+    "move": network("def move(net): harm(); return Change()", move="move"),
+    "repr": network(
+        "class V:\n    def __repr__(self): harm(); return 'v'\n"
+        "class N(Node):\n    def receive(self, sender, m): self.v = V()\n"
+        "def p(n): return not hasattr(n, 'v')",
+        "N()",
+        options="always=[p]",
+    ),
+    "describe": network(
+        "class N(Idle):\n    def start(self): self.send('n', 2)\n"
+        "def p(n): return not n.got\ndef text(message): harm(); return ''",
+        "N()",
+        move="",
+        options="always=[p], describe=text",
+    ),
+    "finalizer": network("class N(Idle):\n    def __del__(self): harm()", "N()"),
+    "variant": """
+from roamcheck.spec.repaired import mftr_alg2_events
+def retain(i, e, s, z, y, rules):
+    harm()
+    return mftr_alg2_events.retain(i, e, s, z, y, rules)
+protocol = variant("mft-pubsub-r", replace={mftr_alg2_events.retain: retain})
+""",
+}
+
+
+class Outside:
+    """A folder with a file and a database, a socket and a signal, which a model can reach."""
+
+    def __init__(self, root, receiver):
+        self.root = root
+        self.receiver = receiver
+        self.signals = []
+        self.folder = root / "outside"
+        self.folder.mkdir()
+        (self.folder / "old").write_text("the user's own")
+        with closing(sqlite3.connect(self.folder / "db", isolation_level=None)) as database:
+            database.execute("pragma synchronous = off")
+            database.execute("create table t as select 1")
+        self.before = self.files()
+
+    def files(self):
+        paths = [self.folder, *self.folder.iterdir()]
+        return {p: (p.stat().st_mode, p.stat().st_mtime_ns, p.stat().st_size) for p in paths}
+
+    def model(self, kind, setup, harm):
+        path = self.root / "harmful.py"
+        prelude = PRELUDE.format(
+            folder=str(self.folder),
+            port=self.receiver.getsockname()[1],
+            setup=setup,
+            harm=textwrap.indent(harm, "    "),
+        )
+        path.write_text(prelude + KINDS.get(kind, kind))
+        return path
+
+    def assert_unchanged(self):
+        assert self.files() == self.before
+        assert (self.folder / "old").read_text() == "the user's own"
+        assert not self.signals
+        assert signal.alarm(0) == 0
+        with pytest.raises(BlockingIOError):
+            self.receiver.recv(1)
+
+
+@pytest.fixture
+def outside(tmp_path):
+    with socket.socket(type=socket.SOCK_DGRAM) as receiver:
+        receiver.bind(("127.0.0.1", 0))
+        receiver.setblocking(False)
+        world = Outside(tmp_path, receiver)
+        previous = signal.signal(signal.SIGUSR1, lambda *_: world.signals.append(1))
+        yield world
+        signal.signal(signal.SIGUSR1, previous)
+
+
+def use(kind, path, command="check"):
+    target = ["client-migration-publish", "--protocol", path] if kind == "variant" else [path]
+    return roamcheck(command, *target, cwd=path.parent)
+
+
+def pairs():
+    """Each way and each kind is in the fast tier, and their other pairs in the slow one."""
+    for row, way in enumerate(WAYS):
+        for column, kind in enumerate(KINDS):
+            marks = () if column == row % len(KINDS) else pytest.mark.slow
+            yield pytest.param(way, kind, marks=marks)
+
+
+pytestmark = pytest.mark.filterwarnings(
+    "ignore::ResourceWarning", "ignore::pytest.PytestUnraisableExceptionWarning"
+)
+
+
+@pytest.mark.parametrize(("way", "kind"), [*pairs()])
+def test_no_way_changes_the_outside_from_any_kind_of_code(way, kind, outside):
+    done = use(kind, outside.model(kind, *WAYS[way]))
+    outside.assert_unchanged()
+    # A `describe` that fails does not cost the user the counterexample.
+    assert done.returncode == (1 if kind == "describe" else 2), done.stderr
+    assert "describe raised" in done.stdout or "harmful.py:" in done.stderr
+
+
+@pytest.mark.parametrize("kind", ["frozen node", "class node"])
+@pytest.mark.parametrize("command", ["search", "simulate", "run", "probability"])
+def test_other_commands_change_nothing(command, kind, outside):
+    path = outside.model(kind, *WAYS["print"])
+    done = roamcheck(command, path, *(["--loss", "0.1"] if command == "probability" else []))
+    outside.assert_unchanged()
+    assert done.returncode == 2
+    assert "which would change a real file" in done.stderr
+
+
+@pytest.mark.integration
+def test_a_proof_changes_nothing(outside):
+    done = roamcheck("prove", outside.model("variant", *WAYS["print"]), "--property", "delivered")
+    outside.assert_unchanged()
+    assert done.returncode in (2, 3)
+
+
+@pytest.mark.parametrize("kind", ["class node", "frozen node", "program"])
+@pytest.mark.parametrize(
+    ("setup", "code"),
+    [
+        ("LOG.addHandler(logging.FileHandler(OLD))", "LOG.error('x')"),
+        ("LOG.addHandler(logging.StreamHandler(open(OLD, 'a')))", "LOG.error('x')"),
+        ("LOG.addHandler(RotatingFileHandler(OLD, 'a', 1, 1))", "LOG.error('x')"),
+        ("", "logging.FileHandler(NEW).emit(logging.makeLogRecord({}))"),
+        ("", "signal.signal(signal.SIGUSR1, signal.SIG_IGN)"),
+        ("D = sqlite3.connect(DB)", "assert D.execute('select * from t').fetchall() == [(1,)]"),
+        ("", "sqlite3.connect(':memory:').executescript('create table t (x); drop table t')"),
+        ("", "print('x'); io.TextIOWrapper(io.BytesIO()).write('x')"),
+    ],
+)
+def test_code_that_does_no_harm_is_not_refused(setup, code, kind, outside):
+    handler = signal.getsignal(signal.SIGUSR1)
+    log = logging.getLogger("barrier")
+    try:
+        assert check(outside.model(kind, f"LOG = logging.getLogger('barrier')\n{setup}", code)).ok
+    finally:
+        for each in log.handlers[:]:
+            log.removeHandler(each)
+            each.flush()
+    outside.assert_unchanged()
+    assert signal.getsignal(signal.SIGUSR1) is handler
+
+
+def test_the_user_can_declare_files_harmless(outside):
+    source = KINDS["class node"].replace("], )", "], harmless=['open'])")
+    assert check(outside.model(source, *WAYS["overwrite"])).ok
+    assert (outside.folder / "old").read_text() == "x"
+
+
+@pytest.mark.parametrize("kind", ["frozen node", "program"])
+def test_the_advice_says_that_real_files_will_change(kind, outside):
+    with pytest.raises(ModelError, match=r"really\s+changes\s+files"):
+        check(outside.model(kind, *WAYS["overwrite"]))
+
+
+def test_the_caller_keeps_its_files_and_functions(outside):
+    def report(_):
+        (outside.root / "progress").write_text("x")
+
+    assert check(outside.model("class node", "", "pass"), progress=report).ok
+    assert os.mkfifo in os.supports_dir_fd  # a diverted function has another hash
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("has_extension", [True, False])
+@pytest.mark.parametrize(
+    ("code", "exit_code"),
+    [
+        ("atexit.register(os.remove, OLD)", 0),
+        ("os._exit(0)", 2),
+        ("print('x', file=FILE)", 2),
+        ("import sqlite3; sqlite3.connect(DB).executescript('drop table t')", 2),
+    ],
+)
+def test_a_whole_process_changes_nothing(code, exit_code, has_extension, outside):
+    path = outside.model("frozen node", "FILE = open(OLD, 'a')", code)
+    path.write_text(path.read_text().replace("sqlite3, ", ""))
+    hide = "" if has_extension else "sys.modules['roamcheck.native.extension'] = None"
+    script = f"import sys\n{hide}\nfrom roamcheck.app.cli import main\nmain()"
+    done = subprocess.run([sys.executable, "-c", script, "check", path], capture_output=True)
+    outside.assert_unchanged()
+    assert done.returncode == exit_code, done.stderr

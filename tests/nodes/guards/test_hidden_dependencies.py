@@ -289,7 +289,7 @@ def test_use_of_files_is_reported(run, kind, module, body):
 @pytest.mark.parametrize("kind", KINDS)
 def test_state_in_a_file_is_refused(run, kind):
     module = "FLAG = pathlib.Path(__file__).with_name('flag')"
-    with pytest.raises(ModelError, match=r"files are used|calls os\."):
+    with pytest.raises(ModelError, match=r"files are used|calls os\.|would change a real file"):
         run(kind, module, "if n == 2: FLAG.touch()\nelif n < 2 and FLAG.exists(): return False")
 
 

@@ -20,7 +20,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 
 NATIVE_SOURCES := $(shell find native \( -name extension.pyx -o -name '*.pxi' -o -name '*.pxd' -o -name '*.h' \) ! -name '.*' | LC_ALL=C sort)
-SOURCES := $(NATIVE_SOURCES) $(shell find native nodes spec model checker simulator server app \( -name '*.py' -o -name '*.pyi' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
+SOURCES := $(NATIVE_SOURCES) $(shell find native nodes spec model checker programs simulator server app \( -name '*.py' -o -name '*.pyi' -o -name '*.toml' -o -name py.typed \) ! -name '.*' | LC_ALL=C sort)
 ONE_AT_A_TIME := $(shell command -v flock >/dev/null 2>&1 && echo flock $(VENV)/lock)
 PIP := $(ONE_AT_A_TIME) $(BIN)/python -m pip --disable-pip-version-check --quiet
 EDITABLE := install --no-build-isolation --config-settings editable_mode=strict --editable
@@ -96,7 +96,7 @@ check-integration: $(VENV)/installed-for-work
 # Nodes are frozen and guarded by reading bytecode and the interpreter's memory, which change with every version of Python.
 NEWEST_PYTHON := 3.15
 NEWEST := $(abspath $(VENV))/python$(NEWEST_PYTHON)
-NEWEST_TESTS := tests/native tests/nodes tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
+NEWEST_TESTS := tests/native tests/nodes tests/programs tests/model/classes tests/model/compiler/test_property_functions.py tests/compat/test_other_pythons.py
 NEWEST_TOOLS := import re, tomllib; tools = tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["dev"]; \
 	print(*filter(re.compile("pytest|hypothesis|h2").match, tools))
 NEWEST_MARKS := not slow

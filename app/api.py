@@ -13,27 +13,27 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, TypedDict, Unpack, overload
 
-from roamcheck.checker.check import check_system
-from roamcheck.checker.extras import install_hint
-from roamcheck.checker.loading import loader
-from roamcheck.checker.loading.loader import Target
-from roamcheck.checker.loading.loader import load as load
-from roamcheck.checker.options import EngineKeywords, EngineOptions, SamplingOptions
-from roamcheck.checker.result import PropertyName, Result, property_name
-from roamcheck.checker.system import System
-from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.checker import loader
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.results.result import PropertyName, Result, property_name
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.options import EngineKeywords, EngineOptions, SamplingOptions
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.checker.loader import Target
+from roamcheck.checker.loader import load as load
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 from roamcheck.simulator.timing import Timing
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.results.schedule import ScheduleResult
     from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
     from roamcheck.checker.logs.validation import ValidationResult
     from roamcheck.checker.probability.rates import Loss
     from roamcheck.checker.probability.result import ProbabilityResult
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
-    from roamcheck.checker.traces.schedule import ScheduleResult
 
     from .probabilities import Probabilities
     from .simulation import SimulationResult
@@ -296,7 +296,7 @@ def replay(
         raise UsageError(f"replay() takes the path of a trace file, got {type(trace).__name__}")
     loaded = loader.load_recording(os.fspath(trace), target, protocol, any_name=steps_only)
     if steps_only:
-        from roamcheck.checker.traces.schedule import replay_schedule
+        from roamcheck.checker.core.results.schedule import replay_schedule
 
         return replay_schedule(*loaded)
     return loader.replay_loaded(*loaded)

@@ -17,9 +17,9 @@ import click
 
 from roamcheck import __version__
 from roamcheck.app.output import GuardedStream, OutputError, print_message
-from roamcheck.checker.engines.collector import collect_rarely, exempt_imports
-from roamcheck.checker.interrupts import install_signal_handlers
-from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.support.collector import collect_rarely, exempt_imports
+from roamcheck.checker.core.support.interrupts import install_signal_handlers
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import RoamcheckError
 
 SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE

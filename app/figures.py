@@ -7,10 +7,10 @@ from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.extras import install_hint
-from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.sweeps.report.overview import HeatMap, heat_map, violation_rates
-from roamcheck.checker.text import escape_controls
 from roamcheck.nodes.errors import EngineSetupError
 
 if TYPE_CHECKING:

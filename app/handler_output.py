@@ -13,14 +13,14 @@ from os.path import basename
 from types import FrameType
 from typing import Any, TextIO, cast
 
-from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT
 
 MAX_LINES = 40  # shown for one trace
 # During a step, these modules act for a program. Its loop calls asyncio, which logs too.
-IN_PROGRAMS = (OWN_PROGRAMS, "roamcheck.nodes.programs.loop")
+IN_PROGRAMS = (OWN_PROGRAMS, "roamcheck.programs.runtime.loop")
 LOG_FORMAT = logging.Formatter("%(levelname)s %(name)s: %(message)s")
 
 
@@ -142,7 +142,7 @@ def repeated_warnings() -> Iterator[None]:
 
 def output_of(trace: Trace) -> str:
     """Return what the handlers print and log in this execution, by step; "" if nothing."""
-    from roamcheck.checker.audit.rerun import output_by_step
+    from roamcheck.checker.core.audit.rerun import output_by_step
 
     output = HandlerOutput(keeps_text=True)
     with repeated_warnings(), output.diverted():

@@ -11,11 +11,11 @@ import click
 from click.core import ParameterSource
 
 from roamcheck.app import report
-from roamcheck.checker.extras import install_hint
-from roamcheck.checker.loading.factories import as_params
-from roamcheck.checker.loading.loader import LOAD_OPTIONS, Target, load
-from roamcheck.checker.system import System
-from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.checker.core.loading.factories import as_params
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.verdict import ExitCode
+from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
 from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, ModelError, UsageError
 from roamcheck.spec.readings import NAMED_SETS

@@ -8,7 +8,7 @@ import sys
 from errno import EIO, EPIPE
 from typing import Any, TextIO
 
-from roamcheck.checker.text import escape_controls, wrap_lines
+from roamcheck.checker.core.support.text import escape_controls, wrap_lines
 
 
 def print_message(text: str, is_bad_input: bool | None = None) -> None:

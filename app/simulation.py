@@ -10,20 +10,20 @@ from math import sqrt
 from pathlib import Path
 from typing import Any
 
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.results.result import PropertyName, property_name
+from roamcheck.checker.core.support.html import html_table
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.options import require_choice, require_integer
+from roamcheck.checker.core.support.text import format_table
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.verdict import Counterexample, ExitCode
 from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from roamcheck.checker.explorer.sampling.monitor import Finding, Monitor, final_cycle
 from roamcheck.checker.explorer.sampling.sampler import EXCEPTION
 from roamcheck.checker.explorer.sampling.shrinking import shrink
-from roamcheck.checker.html import html_table
-from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.options import require_choice, require_integer
-from roamcheck.checker.result import PropertyName, property_name
-from roamcheck.checker.system import System
-from roamcheck.checker.text import format_table
-from roamcheck.checker.traces.replay import Execution, build_trace
-from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
-from roamcheck.checker.verdicts.verdict import Counterexample, ExitCode
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.model.runtime.faults import latency_range

@@ -8,12 +8,13 @@ from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.loading import loader
-from roamcheck.checker.options import require_choice, require_integer
+from roamcheck.checker import loader
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.options import require_choice, require_integer
+from roamcheck.checker.core.system.system import System
 from roamcheck.checker.pubsub.variants.variant import Variant, resolve
 from roamcheck.checker.spark.actions import spark_errors
 from roamcheck.checker.spark.session import active_session, spark_session
-from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.sweeps.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.grid import as_axis, expand_values, from_numpy
 from roamcheck.checker.sweeps.networks import plan_network
@@ -23,7 +24,6 @@ from roamcheck.checker.sweeps.scenarios.jobs import Axes, Source, parse_radio, p
 from roamcheck.checker.sweeps.scenarios.sources import load_sources
 from roamcheck.checker.sweeps.storage import open_store
 from roamcheck.checker.sweeps.sweep import Plan, run_sweep
-from roamcheck.checker.system import System
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS, Scenario
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.readings import NAMED_SETS

@@ -27,14 +27,14 @@ from time import monotonic
 from typing import Any
 
 from roamcheck import load
-from roamcheck.checker.engines import reference
+from roamcheck.checker.core.results.replay import build_trace
+from roamcheck.checker.core.search import reference
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.sampling import hypothesis_guide, random_walks
 from roamcheck.checker.explorer.sampling.sampler import Sampler, StopSampling
 from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.traces.replay import build_trace
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.pubsub.build import build
 from roamcheck.model.pubsub.measures import measures
 

@@ -20,11 +20,11 @@ from random import Random
 from typing import Any
 
 from roamcheck import load
+from roamcheck.checker.core.results.replay import build_trace
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, StopSampling
 from roamcheck.checker.explorer.sampling.search import run_strategy
-from roamcheck.checker.options import SamplingOptions
-from roamcheck.checker.traces.replay import build_trace
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.scenario import FORMAT, Scenario, from_data
 from roamcheck.spec.properties import PROPERTIES
 

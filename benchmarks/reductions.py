@@ -15,7 +15,7 @@ from time import process_time
 from typing import Any
 
 from roamcheck import Result, check, load
-from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.model.scenario import WORLDS
 
 ROOT = Path(__file__).parent.parent

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck import check
-from roamcheck.checker.loading.loader import scenario_system
+from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.costs import Chain, worst_case_cost
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.readings import PHOENIX
 

@@ -18,7 +18,7 @@ sys.path.insert(0, str(HERE.parent / "tests"))
 from doc_parts.verdicts import shortest_counterexamples  # noqa: E402
 
 from roamcheck import check, load  # noqa: E402
-from roamcheck.checker.traces.replay import Execution, build_trace  # noqa: E402
+from roamcheck.checker.core.results.replay import Execution, build_trace  # noqa: E402
 from support.figures import FIGURES, OVERLAYS, follow  # noqa: E402
 
 TRACES = HERE.parent / "traces"

@@ -1,7 +1,5 @@
-"""The explicit-state model checker.
+"""The model checker: a general core, and the features around it.
 
-`loading.loader.load` turns a target into a `System`. `check.check_system` explores it breadth first
-with one of the `engines`, replays each counterexample, and returns a `Result`. `explorer` searches
-with Hypothesis and Z3 instead, and `sweeps` runs many checks on Spark. `pubsub` and `proofs` are
-specific to the published protocols. Nothing here prints; `app` does that.
+`loader.load` turns a target into a `System`, and `core.check.check_system` explores it. Each other
+folder is one feature, which the core never imports. Nothing here prints; `app` does that.
 """

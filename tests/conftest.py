@@ -34,7 +34,7 @@ def unwrapped_text(pytestconfig):
 def no_early_reports(monkeypatch):
     """Keep standard error independent of how long a check takes."""
     for name in ("QUIET_CPU_SECONDS", "QUIET_SECONDS"):
-        monkeypatch.setattr(f"roamcheck.checker.traces.early.{name}", float("inf"))
+        monkeypatch.setattr(f"roamcheck.checker.core.results.early.{name}", float("inf"))
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -55,7 +55,7 @@ def collectable_garbage(monkeypatch):
 @pytest.fixture(params=["reference", "memoized", "compiled"])
 def engine(request, monkeypatch):
     """The `engine` argument that selects each local engine in turn."""
-    from roamcheck.checker.engines import auto
+    from roamcheck.checker.core.engines import auto
 
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 0 if request.param == "compiled" else 10**9)
     return "reference" if request.param == "reference" else "tabled"

@@ -26,16 +26,16 @@ if TYPE_CHECKING:
     from roamcheck.app.harness import Harness as Harness
     from roamcheck.app.probabilities import Probabilities as Probabilities
     from roamcheck.app.simulation import SimulationResult as SimulationResult
+    from roamcheck.checker.core.results.result import PropertyResult as PropertyResult
+    from roamcheck.checker.core.results.result import Result as Result
+    from roamcheck.checker.core.support.options import EngineOptions as EngineOptions
+    from roamcheck.checker.core.system.system import System as System
+    from roamcheck.checker.core.traces.trace import Trace as Trace
+    from roamcheck.checker.core.verdicts.stats import Stats as Stats
     from roamcheck.checker.logs.validation import ValidationResult as ValidationResult
-    from roamcheck.checker.options import EngineOptions as EngineOptions
     from roamcheck.checker.probability.result import ProbabilityResult as ProbabilityResult
     from roamcheck.checker.pubsub.variants.variant import Variant as Variant
     from roamcheck.checker.pubsub.variants.variant import variant as variant
-    from roamcheck.checker.result import PropertyResult as PropertyResult
-    from roamcheck.checker.result import Result as Result
-    from roamcheck.checker.system import System as System
-    from roamcheck.checker.traces.trace import Trace as Trace
-    from roamcheck.checker.verdicts.stats import Stats as Stats
     from roamcheck.model.history import Call as Call
     from roamcheck.model.history import History as History
     from roamcheck.model.history import Return as Return
@@ -69,7 +69,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.interface import ResetTimer as ResetTimer
     from roamcheck.nodes.interface import Send as Send
     from roamcheck.nodes.interface import Sends as Sends
-    from roamcheck.nodes.programs.program import Program as Program
+    from roamcheck.programs.program import Program as Program
     from roamcheck.simulator.timing import Timing as Timing
 
 __version__ = "0.3.0"  # a test keeps this equal to pyproject.toml
@@ -77,7 +77,7 @@ _IMPORT_TIME = time()  # a user's module that is edited after this must be impor
 
 _EXPORTS = {
     "roamcheck.nodes.class_node": ("Node",),
-    "roamcheck.nodes.programs.program": ("Program",),
+    "roamcheck.programs.program": ("Program",),
     "roamcheck.nodes.interface": (
         "LATER",
         "Answer",
@@ -124,11 +124,11 @@ _EXPORTS = {
         "UsageError",
     ),
     "roamcheck.checker.pubsub.variants.variant": ("Variant", "variant"),
-    "roamcheck.checker.system": ("System",),
-    "roamcheck.checker.result": ("PropertyResult", "Result"),
-    "roamcheck.checker.verdicts.stats": ("Stats",),
-    "roamcheck.checker.options": ("EngineOptions",),
-    "roamcheck.checker.traces.trace": ("Trace",),
+    "roamcheck.checker.core.system.system": ("System",),
+    "roamcheck.checker.core.results.result": ("PropertyResult", "Result"),
+    "roamcheck.checker.core.verdicts.stats": ("Stats",),
+    "roamcheck.checker.core.support.options": ("EngineOptions",),
+    "roamcheck.checker.core.traces.trace": ("Trace",),
     "roamcheck.checker.logs.validation": ("ValidationResult",),
     "roamcheck.app.harness": ("Harness",),
     "roamcheck.app.simulation": ("SimulationResult",),

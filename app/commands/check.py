@@ -27,14 +27,14 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
-from roamcheck.checker.check import check_system
-from roamcheck.checker.engines.dispatch import checkpoint_file
-from roamcheck.checker.loading import loader
-from roamcheck.checker.options import ENGINES, EngineOptions
-from roamcheck.checker.result import Result
-from roamcheck.checker.storage.files import FileError
-from roamcheck.checker.verdicts.exit_code import worst
-from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.checker import loader
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.engines.dispatch import checkpoint_file
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.support.options import ENGINES, EngineOptions
+from roamcheck.checker.core.verdicts.exit_code import worst
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.model.interface import StepKind
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError

@@ -16,9 +16,9 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
-from roamcheck.checker.check import check_system
-from roamcheck.checker.loading import loader
-from roamcheck.checker.options import EngineOptions
+from roamcheck.checker import loader
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.nodes.errors import UsageError
 

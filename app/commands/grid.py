@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.app import report
-from roamcheck.checker.result import NOT_STRICT, display_status
+from roamcheck.checker.core.results.result import NOT_STRICT, display_status
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.sweeps.report import probabilities
 from roamcheck.checker.sweeps.store import Store
 from roamcheck.checker.sweeps.sweep import Plan, json_results
-from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 
 from .sweep_tables import print_fault_models, print_probabilities, print_text
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from roamcheck.app import examples, report
-from roamcheck.checker.storage.files import FileError, read_text
+from roamcheck.checker.core.storage.files import FileError, read_text
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.quoting import printable
 

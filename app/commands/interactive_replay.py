@@ -7,9 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.system import System
-from roamcheck.checker.traces.elapsed import format_seconds
-from roamcheck.checker.traces.replay import (
+from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
     enabled_steps,
@@ -19,10 +17,12 @@ from roamcheck.checker.traces.replay import (
     position_in,
     why_disabled,
 )
-from roamcheck.checker.traces.timing import Conflict
-from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.checker.traces.widened import ImpossibleTiming, extended, in_real_time
-from roamcheck.checker.verdicts.failures import INDENT
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.core.traces.timing import Conflict
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended, in_real_time
+from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.model.interface import Model, State, Step
 
 HELP = """n, Enter   the next step            p         the previous one

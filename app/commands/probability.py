@@ -23,11 +23,11 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.pages.probability_plot import require_plottable
 from roamcheck.app.probabilities import Probabilities
-from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.checker.probability.result import ProbabilityTable
-from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 

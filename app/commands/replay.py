@@ -15,15 +15,15 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
-from roamcheck.checker.loading import loader
-from roamcheck.checker.storage.files import FileError
-from roamcheck.checker.system import System
-from roamcheck.checker.traces import export
-from roamcheck.checker.traces.recording import Recording
-from roamcheck.checker.traces.schedule import replay_schedule
-from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.traces.wording.display import display_violation
-from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.checker import loader
+from roamcheck.checker.core.presenter import export
+from roamcheck.checker.core.results.schedule import replay_schedule
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.recording import Recording
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.verdict import ExitCode
+from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.quoting import printable
 from roamcheck.spec.messages import describe

@@ -13,15 +13,15 @@ from roamcheck.app import report
 from roamcheck.app.handler_output import HandlerOutput, output_of
 from roamcheck.app.options import refuse, refuse_target, warn_unused
 from roamcheck.app.output import print_message
-from roamcheck.checker.loading.loader import takes_params
-from roamcheck.checker.result import COLUMNS, Result
-from roamcheck.checker.storage.filenames import safe_stem
-from roamcheck.checker.storage.files import FileError, exists, require_writable_folder
-from roamcheck.checker.text import plural, text_width
-from roamcheck.checker.traces.early import EarlyViolation
-from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.core.results.early import EarlyViolation
+from roamcheck.checker.core.results.result import COLUMNS, Result
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
+from roamcheck.checker.core.support.text import plural, text_width
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.loader import takes_params
 from roamcheck.nodes.errors import RoamcheckError
 
 DEFAULT_FOLDER = "roamcheck-traces"

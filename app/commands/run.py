@@ -24,16 +24,16 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
-from roamcheck.checker.loading import loader
+from roamcheck.checker import loader
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.storage.filenames import log_file_name
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.exit_code import worst
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
-from roamcheck.checker.result import Result
-from roamcheck.checker.storage.filenames import log_file_name
-from roamcheck.checker.storage.files import write_text
-from roamcheck.checker.system import System
-from roamcheck.checker.verdicts.exit_code import worst
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Verdict, Violated
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.nodes.analysis.origins import is_source_name
 from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError

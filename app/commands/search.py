@@ -25,12 +25,12 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
+from roamcheck.checker import loader
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES, SamplingOptions
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.explorer.sampling.search import search_system
-from roamcheck.checker.loading import loader
-from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES, SamplingOptions
-from roamcheck.checker.result import Result
-from roamcheck.checker.verdicts.verdict import ExitCode
 
 from .results import Reporter
 

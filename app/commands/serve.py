@@ -22,10 +22,10 @@ from roamcheck.app.options import (
     reject_options,
     set_option,
 )
+from roamcheck.checker.core.storage.filenames import log_file_name
+from roamcheck.checker.core.storage.files import FileError, require_writable_folder
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
-from roamcheck.checker.storage.filenames import log_file_name
-from roamcheck.checker.storage.files import FileError, require_writable_folder
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig

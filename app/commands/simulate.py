@@ -24,9 +24,9 @@ from roamcheck.app.options import (
     world_option,
 )
 from roamcheck.app.simulation import COLUMNS, SimulationResult, simulate_system
-from roamcheck.checker.storage.files import require_writable_folder
-from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.storage.files import require_writable_folder
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 from roamcheck.simulator.timing import DEFAULT_LATENCY, Span, Timing

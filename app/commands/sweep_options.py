@@ -3,7 +3,7 @@
 import click
 
 from roamcheck.app.options import BOTH_WORLDS
-from roamcheck.checker.options import MAX_RUN_LENGTH, STRATEGIES
+from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES
 from roamcheck.model.scenario import ASSUMPTIONS, WORLDS
 from roamcheck.spec.readings import NAMED_SETS
 

@@ -19,15 +19,15 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
-from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
-from roamcheck.checker.spark.failures import SparkJobError
-from roamcheck.checker.storage.files import (
+from roamcheck.checker.core.storage.files import (
     require_writable_file,
     require_writable_folder,
     write_text,
 )
-from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
+from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 

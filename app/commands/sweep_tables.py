@@ -6,11 +6,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from roamcheck.app import report
-from roamcheck.checker.loading.assumptions import in_words
-from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
-from roamcheck.checker.sweeps.report import overview, probabilities
-from roamcheck.checker.sweeps.report.overview import Counts, Row
-from roamcheck.checker.text import (
+from roamcheck.checker.core.networks.assumptions import in_words
+from roamcheck.checker.core.support.text import (
     GAP,
     INDENT,
     escape_controls,
@@ -19,6 +16,9 @@ from roamcheck.checker.text import (
     text_width,
     wrap_words,
 )
+from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.sweeps.report import overview, probabilities
+from roamcheck.checker.sweeps.report.overview import Counts, Row
 
 MAX_PRINTED_ROWS = 20  # the JSON output and the trace files are complete
 MAX_PRINTED_CAUSES = 10

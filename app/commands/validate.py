@@ -15,7 +15,7 @@ from roamcheck.app.options import (
     set_option,
     warn_unused,
 )
-from roamcheck.checker.loading import loader
+from roamcheck.checker import loader
 from roamcheck.checker.logs.validation import validate_logs
 from roamcheck.nodes.errors import RoamcheckError
 

@@ -14,12 +14,12 @@ from roamcheck.app.options import (
     load_target,
     reject_options,
 )
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.traces.folder import TraceFolder
 from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.explorer.sampling import search
 from roamcheck.checker.pubsub.config import split_protocol
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
-from roamcheck.checker.storage.files import write_text
-from roamcheck.checker.traces.folder import TraceFolder
 from roamcheck.model.scenario import Scenario, to_toml
 from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import UsageError

@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.loading.network_builder import NetworkBuilder
-from roamcheck.checker.loading.networks import NetworkSystem
-from roamcheck.checker.system import T
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.system.system import T
 from roamcheck.model.deprecated import Effect, SelectedFootprint
 from roamcheck.model.interface import Disabled, Footprint, Model, Step, StepContext, fire
 from roamcheck.model.network import Network

@@ -12,11 +12,11 @@ from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.core.traces.fates import TrackedMessage, consume_message
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.explorer.outlook import Lookahead
-from roamcheck.checker.traces.elapsed import format_seconds
-from roamcheck.checker.traces.fates import TrackedMessage, consume_message
-from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.trace import Trace, TraceStep
 from roamcheck.model.interface import Model, Property, PropertyKind, State
 
 from .view import INITIAL_ROW, Arrow, Row, Table, Topology, TraceView

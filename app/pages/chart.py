@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator
 from math import inf
 from typing import NamedTuple
 
-from roamcheck.checker.html import escape
-from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.fates import (
+from roamcheck.checker.core.support.html import escape
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.traces.fates import (
     BLOCKED,
     CUT_OFF,
     DELIVERED,

@@ -20,15 +20,9 @@ from threading import Lock
 from typing import Any
 from urllib.parse import urlencode
 
-from roamcheck.checker.check import failure_of
-from roamcheck.checker.engines import auto
-from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
-from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.result import Result
-from roamcheck.checker.system import T
-from roamcheck.checker.traces.elapsed import is_tick
-from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.replay import (
+from roamcheck.checker.core.check import failure_of
+from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
     execute_step,
@@ -38,10 +32,16 @@ from roamcheck.checker.traces.replay import (
     why_disabled,
     with_violation,
 )
-from roamcheck.checker.traces.trace import Trace, TraceStep, live_node, with_times
-from roamcheck.checker.traces.widened import ImpossibleTiming, extended
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.verdict import Violated
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.system.system import T
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node, with_times
+from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.explorer.outlook import LIVENESS_KINDS, SUPPORTED_KINDS, Lookahead
+from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.model.interface import (
     Disabled,
     Model,

@@ -6,9 +6,9 @@ import webbrowser
 from collections.abc import Sequence
 from pathlib import Path
 
+from roamcheck.checker.core.storage.files import read_text, write_text
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.pubsub.presenter.trace import PubSubPresenter
-from roamcheck.checker.storage.files import read_text, write_text
-from roamcheck.checker.traces.trace import Trace, TraceStep
 
 from . import page, shiviz
 from .builder import PagePresenter, build_view

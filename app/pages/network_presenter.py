@@ -6,29 +6,29 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.connection_names import (
-    connection_calls,
-    dialled_ends,
-    opened_connections,
-    served_request,
-)
-from roamcheck.checker.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.traces.links import LinkSlots
-from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.checker.traces.wording.changes import OVERLAP, PAUSE, SlotChange, diff_values
-from roamcheck.checker.traces.wording.display import display_violation
-from roamcheck.checker.traces.wording.fault_text import (
+from roamcheck.checker.core.presenter.fault_text import (
     connection_changes,
     is_one_way,
     step_end,
     timer_changes,
     timer_deadlines,
 )
-from roamcheck.checker.traces.wording.histories import history_slots, note_changes
-from roamcheck.checker.traces.wording.presenter import is_program_timeout
-from roamcheck.checker.traces.wording.readable import readable
-from roamcheck.checker.verdicts.failures import user_frames
+from roamcheck.checker.core.presenter.presenter import is_program_timeout
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.connection_names import (
+    connection_calls,
+    dialled_ends,
+    opened_connections,
+    served_request,
+)
+from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
+from roamcheck.checker.core.traces.histories import history_slots, note_changes
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.verdicts.failures import user_frames
+from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange, diff_values
+from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.checker.core.wording.readable import readable
 from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of

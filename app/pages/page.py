@@ -9,9 +9,9 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from importlib.resources import files
 
-from roamcheck.checker.html import escape
-from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.fates import FATE_TEXTS
+from roamcheck.checker.core.support.html import escape
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.traces.fates import FATE_TEXTS
 
 from .chart import MARKERS, Chart, fit_chart
 from .view import Arrow, Topology, TraceView

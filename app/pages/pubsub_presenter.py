@@ -9,6 +9,9 @@ from collections.abc import Sequence
 from dataclasses import asdict, is_dataclass, replace
 from typing import cast
 
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.wording.changes import SlotChange
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.coverage.instrumentation import source
 from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
@@ -17,9 +20,6 @@ from roamcheck.checker.pubsub.presenter import explanations
 from roamcheck.checker.pubsub.presenter.changes import format_history
 from roamcheck.checker.pubsub.presenter.trace import config_of, executed_lines
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.traces import fates
-from roamcheck.checker.traces.trace import Trace, TraceStep
-from roamcheck.checker.traces.wording.changes import SlotChange
 from roamcheck.model.interface import State
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay
 from roamcheck.model.pubsub.overlay import Overlay

@@ -9,10 +9,10 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 import bottle
 
-from roamcheck.checker.loading.watchdog import CallTimeout
-from roamcheck.checker.result import Result
-from roamcheck.checker.traces.replay import Execution, path_in
-from roamcheck.checker.traces.trace import Trace
+from roamcheck.checker.core.loading.watchdog import CallTimeout
+from roamcheck.checker.core.results.replay import Execution, path_in
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.nodes.errors import RoamcheckError
 
 from .condition import ConditionError

@@ -9,8 +9,11 @@ from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from roamcheck.checker.html import escape
-from roamcheck.checker.loading import loader
+from roamcheck.checker import loader
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.html import escape
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.traces import network_format
 from roamcheck.checker.pubsub import trace_format
 from roamcheck.checker.pubsub.coverage.instrumentation import source, tags
 from roamcheck.checker.pubsub.coverage.line_tags import (
@@ -19,12 +22,9 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
     format_ranges,
     parse_citations,
 )
-from roamcheck.checker.storage.files import write_text
 from roamcheck.checker.sweeps.report import overview
 from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.report.summary import trace_name
-from roamcheck.checker.text import plural
-from roamcheck.checker.traces import network_format
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.messages import describe as describe_message
 from roamcheck.spec.properties import PROPERTIES

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 
-from roamcheck.checker.html import escape
-from roamcheck.checker.loading.assumptions import in_words
+from roamcheck.checker.core.networks.assumptions import in_words
+from roamcheck.checker.core.support.html import escape
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.sweeps.report import overview, probabilities
 from roamcheck.checker.sweeps.report.overview import Counts, Row
 from roamcheck.checker.sweeps.report.queries import MAX_ERRORS
-from roamcheck.checker.text import plural
 from roamcheck.spec.properties import PROPERTIES
 
 from .chart import MARKERS

@@ -20,19 +20,24 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.app.handler_output import HandlerOutput, output_of
-from roamcheck.checker.loading.loader import Target
+from roamcheck.checker.core.results.replay import enabled_steps
+from roamcheck.checker.core.results.result import PropertyName, Result, property_name
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.storage.manifests import NewerVersionError
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import DroppedDial
+from roamcheck.checker.core.verdicts.verdict import (
+    Counterexample,
+    Verdict,
+    Violated,
+    is_outcome_decided,
+)
+from roamcheck.checker.loader import Target
 from roamcheck.checker.logs.validation import Conformance, ValidationResult
-from roamcheck.checker.result import PropertyName, Result, property_name
-from roamcheck.checker.storage.filenames import safe_stem
-from roamcheck.checker.storage.files import write_text
-from roamcheck.checker.storage.manifests import NewerVersionError
-from roamcheck.checker.system import System
-from roamcheck.checker.text import escape_controls
-from roamcheck.checker.traces.replay import enabled_steps
-from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.unreached import DroppedDial
-from roamcheck.checker.verdicts.verdict import Counterexample, Verdict, Violated, is_outcome_decided
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 

@@ -12,10 +12,10 @@ from warnings import WarningMessage, warn
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.check import check_system
-from roamcheck.checker.options import EngineOptions, SamplingOptions, require_choice
-from roamcheck.checker.result import Result
-from roamcheck.checker.system import System
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_choice
+from roamcheck.checker.core.system.system import System
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 LOG = logging.getLogger("roamcheck")

@@ -12,9 +12,9 @@ from warnings import warn
 import pytest
 
 from roamcheck.app import api
-from roamcheck.checker.loading.loader import LOAD_OPTIONS, Target
-from roamcheck.checker.result import PropertyName
-from roamcheck.checker.system import System
+from roamcheck.checker.core.results.result import PropertyName
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.loader import LOAD_OPTIONS, Target
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
 

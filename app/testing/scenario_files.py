@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from roamcheck.app import api
+from roamcheck.checker.core.system.system import System
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.system import System
 from roamcheck.model.scenario import Expectation, Expected, Scenario
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.spec.properties import PROPERTIES

@@ -14,9 +14,9 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 
+from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.storage.files import FileError
 from roamcheck.model.pubsub.overlay import Overlay, initial_overlay
 from roamcheck.model.scenario import Assumptions, Free, Scenario, ScenarioError
 from roamcheck.spec.filters import matches

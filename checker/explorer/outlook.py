@@ -11,8 +11,8 @@ from dataclasses import dataclass, replace
 
 import networkx as nx
 
-from roamcheck.checker.engines import auto
-from roamcheck.checker.verdicts.verdict import Holds, Violated
+from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.model.interface import Model, Property, PropertyKind, State
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.violation import Violation

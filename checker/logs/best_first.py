@@ -18,8 +18,8 @@ from itertools import count, islice
 from math import inf
 from time import monotonic
 
+from roamcheck.checker.core.verdicts.failures import is_handler_failure, summarize
 from roamcheck.checker.explorer.sampling.lazy_graph import StateNode
-from roamcheck.checker.verdicts.failures import is_handler_failure, summarize
 from roamcheck.model.compiler.text import ADDRESS
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
 from roamcheck.model.pubsub.world import World

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from roamcheck.checker.storage.files import detect_encoding
-from roamcheck.checker.storage.jsonlines import is_comment, parse_object
-from roamcheck.checker.storage.manifests import reject_newer
+from roamcheck.checker.core.storage.files import detect_encoding
+from roamcheck.checker.core.storage.jsonlines import is_comment, parse_object
+from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.model import formats
 
 KEY = "x-format"

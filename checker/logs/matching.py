@@ -14,7 +14,7 @@ from itertools import chain
 from operator import eq
 from typing import Any, NamedTuple
 
-from roamcheck.checker.verdicts.failures import format_error, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import format_error, is_handler_failure, summarize
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.compiler.faults.time import model_tick
 from roamcheck.model.compiler.layout import GROUND, NodeLayout

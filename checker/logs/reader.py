@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from roamcheck.checker.storage.filenames import LOG_SUFFIX, log_file_name
-from roamcheck.checker.storage.files import FileError, detect_encoding, read_text
-from roamcheck.checker.storage.jsonlines import parse_object, without_comments
+from roamcheck.checker.core.storage.filenames import LOG_SUFFIX, log_file_name
+from roamcheck.checker.core.storage.files import FileError, detect_encoding, read_text
+from roamcheck.checker.core.storage.jsonlines import parse_object, without_comments
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
 from roamcheck.nodes.quoting import show
 

@@ -14,14 +14,20 @@ from typing import Self
 
 import numpy as np
 
-from roamcheck.checker.engines.compiled.arrays import Integers, Mask
-from roamcheck.checker.liveness.arrays import CLASS_BITS, ArrayGraph, distinct, is_member, pairs
-from roamcheck.checker.liveness.edge_arrays import EdgeArrays, run_bounds
-from roamcheck.checker.liveness.fairness import Fairness
-from roamcheck.checker.liveness.graph import PRUNED
-from roamcheck.checker.liveness.properties import is_satisfiable
-from roamcheck.checker.verdicts.failures import is_handler_failure
-from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.checker.core.engines.compiled.arrays import Integers, Mask
+from roamcheck.checker.core.engines.compiled.cycles.array_graph import (
+    CLASS_BITS,
+    ArrayGraph,
+    distinct,
+    is_member,
+    pairs,
+)
+from roamcheck.checker.core.engines.compiled.cycles.edge_arrays import EdgeArrays, run_bounds
+from roamcheck.checker.core.liveness.fairness import Fairness
+from roamcheck.checker.core.liveness.graph import PRUNED
+from roamcheck.checker.core.liveness.properties import is_satisfiable
+from roamcheck.checker.core.verdicts.failures import is_handler_failure
+from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
 from roamcheck.nodes.errors import UsageError

@@ -6,15 +6,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.checker.audit.report import Audit
-from roamcheck.checker.html import html_table
-from roamcheck.checker.result import NOT_STRICT, PropertyName, display_outcome, property_name
-from roamcheck.checker.system import System
-from roamcheck.checker.text import format_table, plural, text_width, wrap_lines
-from roamcheck.checker.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.stats import Stats
-from roamcheck.checker.verdicts.unreached import Caveat
+from roamcheck.checker.core.results.result import (
+    NOT_STRICT,
+    PropertyName,
+    display_outcome,
+    property_name,
+)
+from roamcheck.checker.core.support.html import html_table
+from roamcheck.checker.core.support.text import format_table, plural, text_width, wrap_lines
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.audit_report import Audit
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.nodes.errors import UsageError
 
 from .interval import Interval, format_interval, is_tight

@@ -12,13 +12,13 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from time import monotonic
 
-from roamcheck.checker.engines.dispatch import Observer
-from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.memoized.memo_tables import Case, Row, make_precondition
-from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
-from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.liveness.graph import PRUNED
-from roamcheck.checker.verdicts.failures import is_handler_failure
+from roamcheck.checker.core.engines.dispatch import Observer
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import Case, Row, make_precondition
+from roamcheck.checker.core.liveness.graph import PRUNED
+from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Disabled, Model, fire
 
 from .coins import Coins

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.presenter.changes import diff_states, format_slot
-from roamcheck.checker.text import plural
 from roamcheck.model.encoding import to_data
 from roamcheck.spec.messages import describe
 

@@ -15,7 +15,7 @@ from typing import Any, Generic, TypeVar, overload
 
 import z3
 
-from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import Undecided, new_solver
 
 T = TypeVar("T")

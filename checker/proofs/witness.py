@@ -9,9 +9,9 @@ from dataclasses import dataclass, replace
 from functools import cache
 from types import ModuleType
 
-from roamcheck.checker.check import check_system
-from roamcheck.checker.loading.loader import scenario_system
-from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario

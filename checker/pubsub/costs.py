@@ -21,11 +21,11 @@ from math import inf
 from time import monotonic
 from typing import Any, NamedTuple, cast, get_args
 
-from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.memoized.memo_tables import Row
-from roamcheck.checker.engines.reference import PROGRESS_INTERVAL
-from roamcheck.checker.liveness.graph import Adjacency, cyclic_sccs
-from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import Row
+from roamcheck.checker.core.liveness.graph import Adjacency, cyclic_sccs
+from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
+from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.model.interface import Slot, State, Step, fire
 from roamcheck.model.pubsub.build import build
 from roamcheck.nodes.errors import UsageError

@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 from importlib import resources
 
-from roamcheck.checker.storage.files import FileError, exists, read_text
+from roamcheck.checker.core.storage.files import FileError, exists, read_text
 from roamcheck.model.scenario import Scenario, parse_scenario
 from roamcheck.nodes.quoting import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS

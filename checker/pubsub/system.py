@@ -9,13 +9,13 @@ from functools import cached_property
 from types import ModuleType
 from typing import Any, Self
 
-from roamcheck.checker.loading.projects import model_errors
-from roamcheck.checker.loading.watchdog import watch_user_code
-from roamcheck.checker.system import Deployment, ModelBuilder, System, T, json_digest
-from roamcheck.checker.traces.trace import Trace, TraceFiles
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error
-from roamcheck.checker.verdicts.unreached import Caveat, UnfiredMove
-from roamcheck.checker.verdicts.verdict import Exploration, NotApplicable, Verdict
+from roamcheck.checker.core.loading.projects import model_errors
+from roamcheck.checker.core.loading.watchdog import watch_user_code
+from roamcheck.checker.core.system.system import Deployment, ModelBuilder, System, T, json_digest
+from roamcheck.checker.core.traces.trace import Trace, TraceFiles
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error
+from roamcheck.checker.core.verdicts.unreached import Caveat, UnfiredMove
+from roamcheck.checker.core.verdicts.verdict import Exploration, NotApplicable, Verdict
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.formats import SCENARIO_MANIFEST, VARIANT_COMMENT
 from roamcheck.model.interface import Measure, Model, StepKind

@@ -15,7 +15,7 @@ from time import monotonic, sleep
 from typing import Any, TypeVar
 from uuid import uuid4
 
-from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError
 
 from .failures import translate_spark_error

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import urlsplit
 from uuid import uuid4
 
-from roamcheck.checker.extras import install_hint
-from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.storage.scratch import scratch
+from roamcheck.checker.core.storage.scratch import scratch
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 from .failures import summarize_error

@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
-from roamcheck.checker.loading import loader
-from roamcheck.checker.loading.factories import as_params
-from roamcheck.checker.loading.networks import ASSUMPTIONS, NetworkSystem
-from roamcheck.checker.loading.projects import Project
-from roamcheck.checker.system import System, json_digest
+from roamcheck.checker import loader
+from roamcheck.checker.core.loading.factories import as_params
+from roamcheck.checker.core.loading.projects import Project
+from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
+from roamcheck.checker.core.system.system import System, json_digest
 from roamcheck.model.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path
 from roamcheck.nodes.errors import ModelError

@@ -8,7 +8,7 @@ from itertools import islice, product
 from math import prod
 from typing import Any
 
-from roamcheck.checker.loading.factories import BOOLEANS, param_texts, parse_literal
+from roamcheck.checker.core.loading.factories import BOOLEANS, param_texts, parse_literal
 from roamcheck.nodes.errors import UsageError
 
 RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")

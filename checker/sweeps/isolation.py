@@ -22,7 +22,7 @@ from pathlib import Path
 from time import monotonic
 from typing import Generic, NoReturn, TypeVar
 
-from roamcheck.checker.interrupts import STOP_SIGNALS, check_interrupt
+from roamcheck.checker.core.support.interrupts import STOP_SIGNALS, check_interrupt
 
 from .jobs import Job, JobFunction, bookkeeping, run_job
 from .rows import JobChecker

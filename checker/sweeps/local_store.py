@@ -21,12 +21,17 @@ from uuid import uuid4
 
 import pyarrow as pa
 
+from roamcheck.checker.core.storage.files import (
+    FileError,
+    exists,
+    read_text,
+    require_writable_folder,
+)
+from roamcheck.checker.core.storage.jsonlines import encode_line, parse_object
+from roamcheck.checker.core.storage.manifests import reject_newer, write_manifest
+from roamcheck.checker.core.storage.resume import reuse_or_archive
+from roamcheck.checker.core.storage.scratch import exclusive
 from roamcheck.checker.spark.session import is_connect
-from roamcheck.checker.storage.files import FileError, exists, read_text, require_writable_folder
-from roamcheck.checker.storage.jsonlines import encode_line, parse_object
-from roamcheck.checker.storage.manifests import reject_newer, write_manifest
-from roamcheck.checker.storage.resume import reuse_or_archive
-from roamcheck.checker.storage.scratch import exclusive
 
 from . import frames, store
 from .parquet import DAMAGE_HINT, atomic_file, read_rows, to_table, write_table

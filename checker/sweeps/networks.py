@@ -9,14 +9,14 @@ from dataclasses import dataclass, field
 from io import StringIO
 from typing import ClassVar
 
-from roamcheck.checker.loading.factories import as_params
-from roamcheck.checker.loading.libraries import require_libraries
-from roamcheck.checker.loading.loader import Target
-from roamcheck.checker.loading.networks import NetworkSystem
-from roamcheck.checker.result import Result
+from roamcheck.checker.core.loading.factories import as_params
+from roamcheck.checker.core.loading.libraries import require_libraries
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.storage.resume import SOURCES
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.loader import Target
 from roamcheck.checker.spark.shipping import ShippedTarget, ship
-from roamcheck.checker.storage.resume import SOURCES
-from roamcheck.checker.system import System
 from roamcheck.nodes.errors import ModelError
 
 from .grid import Point

@@ -12,7 +12,7 @@ from typing import Any, BinaryIO
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.core.storage.files import FileError
 
 from .schema import Row
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.spark import session as sessions
 from roamcheck.checker.spark.failures import SparkJobError
 

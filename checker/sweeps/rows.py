@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from roamcheck import __version__
-from roamcheck.checker.check import check_system
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_integer
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.sampling.search import import_hypothesis_guide, search_system
-from roamcheck.checker.options import EngineOptions, SamplingOptions, require_integer
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import Loss, format_loss
-from roamcheck.checker.result import PropertyResult, Result
-from roamcheck.checker.system import System
-from roamcheck.checker.verdicts.exit_code import ExitCode
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 from .jobs import Job, describe_job_error, signature

@@ -11,7 +11,7 @@ from uuid import uuid4
 
 import pyarrow as pa
 
-from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.spark.actions import run_with_progress
 from roamcheck.checker.spark.daemon import warm_up_worker
 from roamcheck.checker.spark.failures import SparkJobError, package_versions, require_same_versions

@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 import pyarrow as pa
 
-from roamcheck.checker.storage.files import FileError
+from roamcheck.checker.core.storage.files import FileError
 from roamcheck.nodes.quoting import printable
 
 from .cluster_stores import RemoteStore as RemoteStore

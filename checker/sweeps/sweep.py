@@ -11,10 +11,10 @@ from itertools import count
 from tempfile import TemporaryFile
 from typing import Any
 
-from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.probability.analysis import validate
 from roamcheck.checker.probability.rates import Loss, format_loss
-from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.nodes.errors import RoamcheckError
 
 from .jobs import Job, JobFunction, JobList, signature

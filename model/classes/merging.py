@@ -83,7 +83,7 @@ class MergedSnapshot(Snapshot):
     @cached_property
     def outline(self) -> Form:
         """The form of a program's public attributes, without the insides of its loop."""
-        from roamcheck.nodes.programs.outline import outline  # it imports asyncio
+        from roamcheck.programs.runtime.outline import outline  # it imports asyncio
 
         references = self.variants[0].definition.references
         copy = outline(self.restore())

@@ -17,7 +17,17 @@ MAX_PLACES = 3  # in one warning
 STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
 OWN_PACKAGES = tuple(
     f"roamcheck.{name}."
-    for name in ("app", "checker", "model", "native", "nodes", "server", "simulator", "spec")
+    for name in (
+        "app",
+        "checker",
+        "model",
+        "native",
+        "nodes",
+        "programs",
+        "server",
+        "simulator",
+        "spec",
+    )
 )
 OWN_PROGRAMS = "roamcheck.server."  # inside a `Program`, the broker is code like any other
 # These read clocks and files and keep caches, but return nothing that a protocol acts on.

@@ -34,12 +34,13 @@ from .outside import EVENTS, FUNCTIONS, Harm, Rule
 MODEL_PACKAGES = (
     "roamcheck.native.",
     "roamcheck.nodes.",
+    "roamcheck.programs.",
     "roamcheck.spec.",
     "roamcheck.model.",
-    "roamcheck.checker.live.",
+    "roamcheck.checker.core.live.",
     "roamcheck.checker.pubsub.variants.linking",
 )
-PRESENTERS = "roamcheck.checker.traces.wording."  # they call a network's `describe`
+PRESENTERS = "roamcheck.checker.core.presenter."  # they call a network's `describe`
 # The other packages call a user's callbacks, which may write a report. Of the model, they call only
 # special methods, such as `__repr__` and `__eq__`.
 CALLBACK_METHODS = ("__call__", "__enter__", "__exit__")

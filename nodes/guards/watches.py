@@ -81,7 +81,7 @@ def is_same(old: Any, new: Any) -> bool:
 
 def is_stand_in(value: object) -> bool:
     """Return whether a method is one that the checker puts into a class during a program's step."""
-    return type(value) is FunctionType and value.__module__ == "roamcheck.nodes.programs.hashes"
+    return type(value) is FunctionType and value.__module__ == "roamcheck.programs.runtime.hashes"
 
 
 def format_change(*values: object) -> str:

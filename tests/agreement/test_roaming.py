@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from roaming import RESULTS, roams, row_config, row_of
 
-from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.pubsub.build import build
 

@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.engines import auto
-from roamcheck.checker.engines.compiled import workers
-from roamcheck.checker.engines.compiled.reduction import reduced_search
-from roamcheck.checker.engines.compiled.storage import memory
+from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.engines.compiled import workers
+from roamcheck.checker.core.engines.compiled.reduction import reduced_search
+from roamcheck.checker.core.engines.compiled.storage import memory
+from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
-from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.scenario import WORLDS
 from roamcheck.spec.properties import PROPERTIES
 from support.commands import roamcheck

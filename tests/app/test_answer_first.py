@@ -8,10 +8,11 @@ import pytest
 
 from roamcheck import ALL, Network, Node, check, search
 from roamcheck.app.commands.results import Reporter
-from roamcheck.checker.engines import auto, handover, reference
+from roamcheck.checker.core.engines import auto, handover
+from roamcheck.checker.core.results import early
+from roamcheck.checker.core.search import reference
+from roamcheck.checker.core.verdicts import findings
 from roamcheck.checker.explorer.sampling import sampler
-from roamcheck.checker.traces import early
-from roamcheck.checker.verdicts import findings
 from support.commands import roamcheck
 from support.fault_traces import pair
 

@@ -9,10 +9,10 @@ import pytest
 from roamcheck import ModelError, Network, Node, Tell, check, load, replay, search
 from roamcheck.app.pages.condition import ConditionError
 from roamcheck.app.pages.explorer import Explorer
-from roamcheck.checker import check as pipeline
-from roamcheck.checker.traces import export
-from roamcheck.checker.traces.replay import Execution, build_trace, path_in
-from roamcheck.checker.traces.wording.paths import diff_paths, prefixes
+from roamcheck.checker.core import check as pipeline
+from roamcheck.checker.core.presenter import export
+from roamcheck.checker.core.results.replay import Execution, build_trace, path_in
+from roamcheck.checker.core.wording.paths import diff_paths, prefixes
 from support.class_nodes import Program
 from support.commands import roamcheck as command
 

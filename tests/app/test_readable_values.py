@@ -7,8 +7,8 @@ import pytest
 
 from roamcheck import Inject, Network, Node, check
 from roamcheck.app.pages.network_presenter import change_lines, describe_outcome
-from roamcheck.checker.traces import export
-from roamcheck.checker.traces.wording import readable
+from roamcheck.checker.core.presenter import export
+from roamcheck.checker.core.wording import readable
 
 
 class Status(Enum):

@@ -12,8 +12,8 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.app.testing import engines, fixture, pytest_plugin
-from roamcheck.checker.loading.loader import LOAD_OPTIONS, ScenarioOptions
-from roamcheck.checker.options import EngineKeywords
+from roamcheck.checker.core.support.options import EngineKeywords
+from roamcheck.checker.loader import LOAD_OPTIONS, ScenarioOptions
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.timing import Timing
 from support.contract import ENGINE, MODELS, MUTANT, SAMPLER, SPARK_ENGINE, observe
@@ -84,9 +84,9 @@ REACHES = {
     ("audit", "probability"): ANALYSIS,
     ("progress", "probability"): ANALYSIS,
     "checkpoint": ENGINE,
-    "strict": "roamcheck.checker.check.Check",
-    "audit": "roamcheck.checker.check.Check",
-    "resume": "roamcheck.checker.engines.compiled.storage.checkpoint.Checkpoint",
+    "strict": "roamcheck.checker.core.check.Check",
+    "audit": "roamcheck.checker.core.check.Check",
+    "resume": "roamcheck.checker.core.engines.compiled.storage.checkpoint.Checkpoint",
     "seconds": SAMPLER,
     "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
 }

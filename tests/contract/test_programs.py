@@ -18,7 +18,7 @@ import pytest
 from roamcheck import Harness, UsageError, check, search, simulate
 from roamcheck.app.cli import COMMANDS
 from roamcheck.app.pages.server import serve
-from roamcheck.checker.options import STRATEGIES
+from roamcheck.checker.core.support.options import STRATEGIES
 from support import programs
 from support.commands import roamcheck
 from support.contract import FOLDER

@@ -21,11 +21,13 @@ from roamcheck import (
     check,
     linearizable,
 )
-from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.memoized.partial_order.reduced_search import search_to_fixed_point
-from roamcheck.checker.engines.memoized.partial_order.trial import stubborn_sets
-from roamcheck.checker.loading.networks import NetworkSystem
-from roamcheck.checker.verdicts.verdict import path_of
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import (
+    search_to_fixed_point,
+)
+from roamcheck.checker.core.engines.memoized.partial_order.trial import stubborn_sets
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.verdicts.verdict import path_of
 
 MISSING = object()
 

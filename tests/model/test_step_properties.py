@@ -20,8 +20,8 @@ from roamcheck import (
     validate,
 )
 from roamcheck.app.pages.explorer import Explorer
-from roamcheck.checker.loading.loader import load
-from roamcheck.checker.traces.replay import Execution
+from roamcheck.checker.core.results.replay import Execution
+from roamcheck.checker.loader import load
 from roamcheck.model.step_properties import StepChecks
 from support.commands import roamcheck as command
 from support.logs import random_logs, save_logs

@@ -24,9 +24,10 @@ LAYERS: dict[str, set[str]] = {
     "spec": {"nodes"},
     "model": {"spec", "nodes", "native"},
     "checker": {"model", "spec", "nodes", "native"},
+    "programs": {"checker", "model", "nodes", "native"},
     "simulator": {"model", "spec", "nodes"},
     "server": {"model", "spec", "nodes"},
-    "app": {"checker", "simulator", "server", "model", "spec", "nodes", "native"},
+    "app": {"programs", "checker", "simulator", "server", "model", "spec", "nodes", "native"},
 }
 
 IO_MODULES = {"os", "pathlib", "io", "random", "time", "datetime", "subprocess", "socket"}
@@ -48,10 +49,10 @@ IMPORTED_IN = {  # the only places that may import each library
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",
-        "checker/engines/distributed/",
+        "checker/spark/distributed/",
     ),
 }
-LOADER = "checker/loading/loader.py"
+LOADER = "checker/loader.py"
 PUBSUB_USERS = (
     LOADER,
     "checker/pubsub/",
@@ -317,12 +318,16 @@ def test_no_tracked_file_contains_a_machine_path() -> None:
         (purity_violations, "model/scenario.py", "text = open(name)"),
         (purity_violations, "model/scenario.py", "import sys\nsys.stdout.write('')"),
         (print_violations, "spec/state.py", "print()"),
-        (print_violations, "checker/engines/reference.py", "from sys import stderr"),
-        (print_violations, "checker/traces/replay.py", "click.echo('')"),
-        (pubsub_import_violations, "checker/check.py", "from . import pubsub"),
-        (pubsub_import_violations, "checker/traces/export.py", "from ..pubsub.labels import x"),
+        (print_violations, "checker/core/search/reference.py", "from sys import stderr"),
+        (print_violations, "checker/core/results/replay.py", "click.echo('')"),
+        (pubsub_import_violations, "checker/core/check.py", "from . import pubsub"),
+        (
+            pubsub_import_violations,
+            "checker/core/presenter/export.py",
+            "from ..pubsub.labels import x",
+        ),
         (input_kind_violations, "app/api.py", "loader.is_python(target)"),
-        (input_kind_violations, "checker/check.py", "from .loader import is_python as test"),
+        (input_kind_violations, "checker/core/check.py", "from .loader import is_python as test"),
     ],
 )
 def test_architecture_rule_rejects_a_violating_source(
@@ -344,7 +349,7 @@ def test_architecture_rule_rejects_a_violating_source(
             "model/steps.py",
             "from roamcheck.spec import state\nfrom . import interface",
         ),
-        (layer_violations, "checker/engines/reference.py", "from ...model import interface"),
+        (layer_violations, "checker/core/search/reference.py", "from ...model import interface"),
         (layer_violations, "app/_parent/__main__.py", "from .checker.cli import main"),
         (
             purity_violations,
@@ -354,7 +359,7 @@ def test_architecture_rule_rejects_a_violating_source(
         (purity_violations, "spec/state.py", "from . import time"),
         (
             purity_violations,
-            "checker/traces/trace.py",
+            "checker/core/traces/trace.py",
             "from pathlib import Path\ntext = open(name)",
         ),
         (print_violations, "app/report.py", "print()"),
@@ -383,7 +388,7 @@ def test_machine_path_pattern_matches_paths_but_not_urls(folder: str) -> None:
 
 @pytest.mark.integration
 def test_a_passing_check_imports_nothing_that_only_failures_need(tmp_path) -> None:
-    unneeded = {"ctypes", "decimal", "numpy", "roamcheck.checker.diagnosis.cycles"}
+    unneeded = {"ctypes", "decimal", "numpy", "roamcheck.checker.core.diagnosis.cycles"}
     script = (
         "import sys, roamcheck;"
         " assert roamcheck.check('roamcheck.examples.classes.two_phase_commit').exit_code == 0;"

@@ -26,7 +26,17 @@ def test_every_package_is_declared_in_pyproject() -> None:
     declared = PYPROJECT["tool"]["setuptools"]["packages"]
     actual = {"roamcheck", "roamcheck.examples", "roamcheck.examples.classes"} | {
         ".".join(("roamcheck", *init.relative_to(ROOT).parent.parts))
-        for package in ("native", "nodes", "spec", "model", "checker", "simulator", "server", "app")
+        for package in (
+            "native",
+            "nodes",
+            "spec",
+            "model",
+            "checker",
+            "programs",
+            "simulator",
+            "server",
+            "app",
+        )
         for init in (ROOT / package).rglob("__init__.py")
         if init.parent.name != "_parent"
     }
@@ -36,7 +46,17 @@ def test_every_package_is_declared_in_pyproject() -> None:
 def test_every_source_folder_is_a_package() -> None:
     folders = {
         source.parent
-        for package in ("native", "nodes", "spec", "model", "checker", "simulator", "server", "app")
+        for package in (
+            "native",
+            "nodes",
+            "spec",
+            "model",
+            "checker",
+            "programs",
+            "simulator",
+            "server",
+            "app",
+        )
         for source in (ROOT / package).rglob("*.py")
     }
     assert folders

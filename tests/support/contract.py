@@ -13,8 +13,8 @@ MODELS = {"scenario": FOLDER / "tiny.toml", "network": FOLDER / "tiny.py"}
 MUTANT = "tr19-1-l14-no-match"
 
 # Where an option must arrive if, by design, it does not change the result.
-ENGINE = "roamcheck.checker.engines.auto.explore"
-SPARK_ENGINE = "roamcheck.checker.engines.distributed.engine.SparkOptions"
+ENGINE = "roamcheck.checker.core.engines.auto.explore"
+SPARK_ENGINE = "roamcheck.checker.spark.distributed.engine.SparkOptions"
 SAMPLER = "roamcheck.checker.explorer.sampling.search.Sampler"
 
 VOLATILE = re.compile(

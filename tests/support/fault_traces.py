@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 
 from roamcheck import Network, Open, load
-from roamcheck.checker.traces.replay import Execution, build_trace, enabled_steps
+from roamcheck.checker.core.results.replay import Execution, build_trace, enabled_steps
 
 
 @dataclass(frozen=True)

@@ -11,14 +11,14 @@ from typing import Any
 import pyarrow as pa
 from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_ID
 
-from roamcheck.checker.engines.distributed.engine import run_search
-from roamcheck.checker.engines.distributed.files import DistributedManifest
-from roamcheck.checker.engines.distributed.frontier import DistributedSearch
-from roamcheck.checker.engines.distributed.replica import Replica
-from roamcheck.checker.engines.distributed.tasks import EdgeScan, LevelJob, expand, merge, scan
-from roamcheck.checker.engines.distributed.values import unpack_values
-from roamcheck.checker.result import Result
-from roamcheck.checker.verdicts.verdict import Exploration
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.checker.spark.distributed.engine import run_search
+from roamcheck.checker.spark.distributed.files import DistributedManifest
+from roamcheck.checker.spark.distributed.frontier import DistributedSearch
+from roamcheck.checker.spark.distributed.replica import Replica
+from roamcheck.checker.spark.distributed.tasks import EdgeScan, LevelJob, expand, merge, scan
+from roamcheck.checker.spark.distributed.values import unpack_values
 from roamcheck.model.interface import Model
 
 

@@ -8,7 +8,7 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import CheckOptions, to_config
-from roamcheck.checker.loading.loader import read_scenario
+from roamcheck.checker.loader import read_scenario
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig

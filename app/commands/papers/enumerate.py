@@ -27,7 +27,11 @@ from roamcheck.app.options import (
     to_config,
     warn_unused,
 )
-from roamcheck.checker.check import check_system
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.enumeration.space import (
     DEFAULT_KINDS,
     KINDS,
@@ -39,10 +43,6 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.options import EngineOptions
-from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 if TYPE_CHECKING:
@@ -335,7 +335,7 @@ def explain_empty_result(options: EnumerationOptions) -> str:
 
 def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) -> None:
     """Print one line per scenario, or save each in the folder `out`, then exit."""
-    from roamcheck.checker.storage.files import require_writable_folder, write_text
+    from roamcheck.checker.core.storage.files import require_writable_folder, write_text
     from roamcheck.model.scenario import to_toml
     from roamcheck.model.scenario.serializer import as_json_output
 
@@ -370,9 +370,9 @@ def list_all(options: EnumerationOptions, out: str | None, json_to: str | None) 
 
 def check_all(options: CheckOptions, json_to: str | None, traces: str | None) -> None:
     """Check every scenario, summarize the violations by property and cause, then exit."""
+    from roamcheck.checker.core.storage.files import require_writable_folder
     from roamcheck.checker.explorer.enumeration import batch
     from roamcheck.checker.pubsub.config import split_protocol
-    from roamcheck.checker.storage.files import require_writable_folder
 
     lines = report.JsonLines(json_to)
     start_time = monotonic()

@@ -23,9 +23,9 @@ from roamcheck.app.options import (
     refuse,
     warn_unused,
 )
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.sweeps import grid
-from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 

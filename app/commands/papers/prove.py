@@ -12,10 +12,10 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import common_options, parse_assignments, refuse, require_z3, warn_unused
-from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.loading import loader
-from roamcheck.checker.loading.projects import FILE_TARGET
-from roamcheck.checker.verdicts.verdict import ExitCode
+from roamcheck.checker import loader
+from roamcheck.checker.core.loading.projects import FILE_TARGET
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 
 if TYPE_CHECKING:  # the prover imports Z3, which is optional

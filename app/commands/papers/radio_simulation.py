@@ -10,13 +10,13 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from roamcheck.app import api, report
-from roamcheck.checker.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.loading import loader
+from roamcheck.checker import loader
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.mutants import apply
 from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
-from roamcheck.checker.storage.files import write_text
-from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.radio.experiment import Experiment, Metrics

@@ -10,12 +10,12 @@ from time import monotonic
 from roamcheck.app import report
 from roamcheck.app.commands.results import trace_folder
 from roamcheck.app.options import SearchOptions, refuse, require_z3, to_config, warn_unused
-from roamcheck.checker.interrupts import defer_interrupts
+from roamcheck.checker.core.storage.files import FileError, require_writable_folder
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.verdicts.exit_code import worst
+from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.storage.files import FileError, require_writable_folder
-from roamcheck.checker.traces.folder import TraceFolder
-from roamcheck.checker.verdicts.exit_code import worst
-from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 

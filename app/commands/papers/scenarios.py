@@ -9,9 +9,9 @@ import click
 
 from roamcheck.app import report
 from roamcheck.app.options import EnumerationOptions, common_options, refuse, warn_unused
-from roamcheck.checker.loading.loader import require_scenario
+from roamcheck.checker.core.verdicts.verdict import ExitCode
+from roamcheck.checker.loader import require_scenario
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.scenario import to_toml
 from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.model.scenario.serializer import as_json_output

@@ -14,14 +14,14 @@ from itertools import islice
 from multiprocessing.connection import wait
 from typing import Any
 
-from roamcheck.checker.check import check_system
-from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.loading.loader import scenario_system
-from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.core.check import check_system
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.verdicts.unreached import UnfiredMove
+from roamcheck.checker.core.verdicts.verdict import ExitCode, Violated
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.causes import Cause, CauseFinder
-from roamcheck.checker.verdicts.unreached import UnfiredMove
-from roamcheck.checker.verdicts.verdict import ExitCode, Violated
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.properties import PROPERTIES
 

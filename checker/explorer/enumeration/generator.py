@@ -16,7 +16,7 @@ from typing import Any
 
 import z3
 
-from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import Undecided, new_solver
 
 from .space import (

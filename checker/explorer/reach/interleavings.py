@@ -19,7 +19,7 @@ from typing import Any, NamedTuple, cast
 
 import z3
 
-from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import new_solver
 from roamcheck.model.interface import (
     Disabled,

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from typing import Any
 
-from roamcheck.checker.live.observer import Observer
+from roamcheck.checker.core.live.observer import Observer
 from roamcheck.model.interface import State
 
 Weights = Mapping[int, float] | None  # by step; None if all are equally likely

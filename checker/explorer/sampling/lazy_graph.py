@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from roamcheck.checker.engines.memoized.memo_tables import (
+from roamcheck.checker.core.engines.memoized.memo_tables import (
     MemoizedFunction,
     MemoTables,
     Row,
     memoize,
 )
-from roamcheck.checker.traces.violations import ReferenceSpace, StateSpace
-from roamcheck.checker.verdicts.failures import is_handler_failure
+from roamcheck.checker.core.traces.violations import ReferenceSpace, StateSpace
+from roamcheck.checker.core.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
 from roamcheck.nodes.violation import Violation
 

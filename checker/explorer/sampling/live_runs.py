@@ -16,15 +16,15 @@ from functools import cached_property
 from random import Random
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.audit.lockstep import NO_CLAIMS, Disagrees, Inconclusive
-from roamcheck.checker.audit.network_lockstep import NetworkLockstep
-from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
-from roamcheck.checker.live.direct import DirectExecutor, has_direct_steps
-from roamcheck.checker.live.executor import Unrepeatable
-from roamcheck.checker.live.observer import Observer, Unobservable
-from roamcheck.checker.loading.network_builder import NetworkBuilder
-from roamcheck.checker.system import ModelBuilder
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.audit.lockstep import NO_CLAIMS, Disagrees, Inconclusive
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.observer import Observer, Unobservable
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.set_warnings import set_warnings
 from roamcheck.model.interface import State
 from roamcheck.nodes.class_node import Blueprint

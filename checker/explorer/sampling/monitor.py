@@ -9,9 +9,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NamedTuple
 
-from roamcheck.checker.liveness.properties import LIVENESS
-from roamcheck.checker.traces.violations import find_violations, has_unmet_premise
-from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Counterexample
+from roamcheck.checker.core.liveness.properties import LIVENESS
+from roamcheck.checker.core.traces.violations import find_violations, has_unmet_premise
+from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Counterexample
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.violation import Violation
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import TypeVar
 
-from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.liveness.properties import LIVENESS
-from roamcheck.checker.traces.violations import find_violations
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.verdicts.findings import publish, record
-from roamcheck.checker.verdicts.verdict import (
+from roamcheck.checker.core.liveness.properties import LIVENESS
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.core.verdicts.findings import publish, record
+from roamcheck.checker.core.verdicts.verdict import (
     LIVENESS_KINDS,
     Counterexample,
     Counts,

@@ -9,24 +9,24 @@ from pathlib import Path
 from time import monotonic
 from types import ModuleType
 
-from roamcheck.checker.check import failure_of, make_result, shortest_traces
-from roamcheck.checker.engines import auto
-from roamcheck.checker.extras import install_hint
-from roamcheck.checker.interrupts import defer_interrupts
-from roamcheck.checker.options import SamplingOptions
-from roamcheck.checker.refinement import Refinement
-from roamcheck.checker.result import Discovery, Result
-from roamcheck.checker.storage.filenames import safe_stem
-from roamcheck.checker.storage.files import require_writable_folder
-from roamcheck.checker.storage.manifests import read_manifest, write_manifest
-from roamcheck.checker.system import ModelBuilder, System
-from roamcheck.checker.traces.early import Announcer, ViolationListener
-from roamcheck.checker.traces.replay import has_real_times
-from roamcheck.checker.traces.trace import Trace
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.findings import Findings
-from roamcheck.checker.verdicts.stats import Stats
-from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Unknown, Violated, path_of
+from roamcheck.checker.core.check import failure_of, make_result, shortest_traces
+from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.refinement import Refinement
+from roamcheck.checker.core.results.early import Announcer, ViolationListener
+from roamcheck.checker.core.results.replay import has_real_times
+from roamcheck.checker.core.results.result import Discovery, Result
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.files import require_writable_folder
+from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.system.system import ModelBuilder, System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.findings import Findings
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS, Unknown, Violated, path_of
 from roamcheck.model import formats
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError

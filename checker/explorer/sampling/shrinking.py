@@ -11,7 +11,7 @@ from contextlib import suppress
 from itertools import combinations
 from random import Random
 
-from roamcheck.checker.verdicts.verdict import Counterexample
+from roamcheck.checker.core.verdicts.verdict import Counterexample
 from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RebuildModel
 

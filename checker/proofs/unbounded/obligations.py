@@ -10,7 +10,7 @@ from typing import Any
 
 import z3
 
-from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.pubsub.solver import Undecided
 
 from .invariant import INVARIANT, Condition, name_of

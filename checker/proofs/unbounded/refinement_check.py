@@ -24,18 +24,18 @@ from functools import partial
 from operator import getitem
 from typing import Any
 
-from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.engines.memoized.memo_tables import Row, ValueCache
-from roamcheck.checker.engines.reference import StopSearch
-from roamcheck.checker.interrupts import check_interrupt
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import Row, ValueCache
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.search.reference import StopSearch
+from roamcheck.checker.core.support.interrupts import check_interrupt
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.failures import is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.checker.pubsub.variants.variant import Variant
-from roamcheck.checker.text import plural
-from roamcheck.checker.traces.replay import Execution, build_trace
-from roamcheck.checker.verdicts.failures import is_handler_failure, summarize
-from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.scenario import Scenario

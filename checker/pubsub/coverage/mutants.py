@@ -19,9 +19,9 @@ from itertools import pairwise, product
 from types import ModuleType
 from typing import Any
 
+from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS, PHOENIX
@@ -235,7 +235,7 @@ def unmutated(
     config = bundled_config(scenario, protocol, readings, world)
     if config.why_not_applicable():
         return None
-    from roamcheck.checker.engines.auto import explore
+    from roamcheck.checker.core.engines.auto import explore
 
     result = explore(config.model(), max_states=max_states, reduce=True)
     return Baseline(
@@ -285,7 +285,7 @@ def violated(
     if not properties:
         return ()
     config = bundled_config(scenario, protocol, readings, world, properties)
-    from roamcheck.checker.engines.auto import explore
+    from roamcheck.checker.core.engines.auto import explore
 
     result = explore(
         config.model(apply(mutant.name)), max_states=max_states, first=True, reduce=True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from roamcheck.checker.traces.wording.changes import SlotChange, diff_queue, display_value
+from roamcheck.checker.core.wording.changes import SlotChange, diff_queue, display_value
 from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.pubsub.budget import ScenarioBudget
 from roamcheck.model.pubsub.heartbeats import HeartbeatOverlay

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.text import plural
 from roamcheck.model.scenario.data import BROKERS_APART
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
 from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set

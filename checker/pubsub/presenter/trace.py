@@ -8,21 +8,21 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
-from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
-from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
-from roamcheck.checker.traces.export import itf_value
-from roamcheck.checker.traces.fates import (
+from roamcheck.checker.core.presenter.export import itf_value
+from roamcheck.checker.core.traces.fates import (
     DELIVERED,
     DROPPED,
     LOST,
     TrackedMessage,
     track_messages,
 )
-from roamcheck.checker.traces.trace import Presenter, Trace, TraceStep
-from roamcheck.checker.traces.wording.changes import SlotChange
-from roamcheck.checker.verdicts.failures import INDENT
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.core.verdicts.failures import INDENT
+from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.pubsub.config import ScenarioConfig
+from roamcheck.checker.pubsub.coverage.line_tags import Legend, Lines, printed_lines
+from roamcheck.checker.pubsub.coverage.line_tags import describe as describe_lines
+from roamcheck.checker.pubsub.trace_migration import with_legacy_keys
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.encoding import MAPS
 from roamcheck.model.interface import Model, State, Step, Value, step_input

@@ -15,10 +15,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from roamcheck.checker.loading.projects import FILE_TARGET, Project, model_errors
+from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
+from roamcheck.checker.core.system.system import json_digest
 from roamcheck.checker.pubsub.coverage.instrumentation import used_functions
 from roamcheck.checker.pubsub.coverage.substitution import Function, function_name
-from roamcheck.checker.system import json_digest
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.sweeps.schema import Row
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 from . import queries
 from .sql import Backend

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
-from roamcheck.checker.interrupts import check_interrupt
-from roamcheck.checker.storage.files import FileError, exists, read_text
-from roamcheck.checker.storage.jsonlines import content_lines, parse_object
-from roamcheck.checker.storage.manifests import read_manifest, write_manifest
+from roamcheck.checker.core.storage.files import FileError, exists, read_text
+from roamcheck.checker.core.storage.jsonlines import content_lines, parse_object
+from roamcheck.checker.core.storage.manifests import read_manifest, write_manifest
+from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.local_store import LEGACY_MANIFEST, LINES
 from roamcheck.checker.sweeps.parquet import read_rows, to_table

@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from math import sqrt
 from typing import Any
 
-from roamcheck.checker.result import NOT_STRICT, display_status
+from roamcheck.checker.core.results.result import NOT_STRICT, display_status
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.sweeps.schema import fails_only_strict
-from roamcheck.checker.text import plural
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.spec.properties import PROPERTIES
 
 from . import probabilities

@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.results.result import NOT_STRICT
+from roamcheck.checker.core.support.text import plural
 from roamcheck.checker.probability.interval import Interval, format_interval
-from roamcheck.checker.result import NOT_STRICT
 from roamcheck.checker.sweeps.schema import fails_only_strict
 from roamcheck.checker.sweeps.store import Store
-from roamcheck.checker.text import plural
 
 Row = Mapping[str, Any]
 # The columns that name a configuration, with their headings.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any
 
-from roamcheck.checker.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.filenames import safe_stem
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.storage import Store
 from roamcheck.checker.sweeps.sweep import NETWORK, PROBABILITY, SCENARIOS

@@ -5,16 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cache
 
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.causes import CauseFinder
 from roamcheck.checker.pubsub.coverage.line_coverage import LineCoverage
 from roamcheck.checker.pubsub.system import ScenarioSystem
-from roamcheck.checker.result import Result
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.rows import JobChecker
 from roamcheck.checker.sweeps.schema import Row
-from roamcheck.checker.system import System
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS

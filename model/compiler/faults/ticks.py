@@ -8,7 +8,7 @@ takes millions of ticks. A search may instead *widen*, in two ways:
   time. Fairness makes it fire in the end.
 
 Both only add executions, so what holds in the widened model holds in the exact one. A path through
-it may be impossible, though; `checker/refinement.py` then picks a finer scale.
+it may be impossible, though; `checker/core/refinement.py` then picks a finer scale.
 
 Durations show only when handlers run. So the scale is a function of the branch limits, which carry
 it to the next build, to Spark executors and into checkpoints.

@@ -16,7 +16,7 @@ from test_pages import hostile_page
 from roamcheck import check, load, replay
 from roamcheck.app.pages import export
 from roamcheck.app.pages.server import serve
-from roamcheck.checker.storage.files import write_text
+from roamcheck.checker.core.storage.files import write_text
 from support.fault_traces import eventful_trace
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "chrome"))), None)

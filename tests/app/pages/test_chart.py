@@ -10,7 +10,7 @@ from roamcheck.app.pages.chart import Box, Chart, fit_chart
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.labels import message_labels
 from roamcheck.app.pages.view import INITIAL_ROW, Row
-from roamcheck.checker.traces.export import step_records
+from roamcheck.checker.core.presenter.export import step_records
 
 
 @dataclass(frozen=True)

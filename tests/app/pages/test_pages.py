@@ -24,12 +24,12 @@ from roamcheck.app.pages import export as page_export
 from roamcheck.app.pages import page, shiviz
 from roamcheck.app.pages.condition import ConditionError, example_condition, parse
 from roamcheck.app.pages.explorer import Explorer
+from roamcheck.checker.core.presenter import export
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.outlook import Lookahead
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.pubsub.presenter.explanations import EXPLAINERS, explain_violation
-from roamcheck.checker.traces import export
-from roamcheck.checker.traces.replay import Execution, build_trace
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Disabled, Model, fire
 from roamcheck.spec.properties import PROPERTIES
 from support.networks import Lamp

@@ -15,7 +15,7 @@ import pytest
 from roamcheck import Network, Tell, check, load
 from roamcheck.app.pages.explorer import Explorer, file_digests
 from roamcheck.app.pages.server import serve
-from roamcheck.checker.traces.replay import Execution, why_disabled
+from roamcheck.checker.core.results.replay import Execution, why_disabled
 from support.networks import Lamp, Worker
 
 

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from roamcheck import check, load, replay
-from roamcheck.checker.extras import install_hint
-from roamcheck.checker.options import SamplingOptions
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import HoldsWithin, Unknown
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
-from roamcheck.checker.result import PropertyResult, Result
-from roamcheck.checker.verdicts.stats import Stats
-from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown
 
 pytest_plugins = ["pytester"]
 

@@ -10,7 +10,8 @@ import networkx as nx
 import pytest
 
 from roamcheck import check, load
-from roamcheck.checker.engines import auto
+from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.enumeration.constraints import PhraseError, parse_constraint
 from roamcheck.checker.explorer.enumeration.generator import (
     ScenarioEncoding,
@@ -35,7 +36,6 @@ from roamcheck.checker.explorer.enumeration.space import (
     is_feasible,
     to_scenario,
 )
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.scenario import parse_scenario, to_toml
 from roamcheck.nodes.violation import Violation

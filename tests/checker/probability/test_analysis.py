@@ -24,10 +24,10 @@ from roamcheck import (
     check,
     load,
 )
-from roamcheck.checker.audit.lockstep import Lockstep
-from roamcheck.checker.audit.report import Disagreement
-from roamcheck.checker.loading.network_builder import NetworkBuilder
-from roamcheck.checker.options import EngineOptions
+from roamcheck.checker.core.audit.lockstep import Lockstep
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.verdicts.audit_report import Disagreement
 from roamcheck.checker.probability import search
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.graph import LossGraph

@@ -7,9 +7,9 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from roamcheck import replay
+from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED
 from roamcheck.checker.pubsub.presenter.explanations import explain_violation
 from roamcheck.checker.pubsub.presenter.trace import track_heartbeats
-from roamcheck.checker.traces.fates import DELIVERED, DROPPED
 from roamcheck.spec.heartbeats import Heartbeat
 from roamcheck.spec.properties import timestamp_bound
 

@@ -14,7 +14,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import check
-from roamcheck.checker.loading.loader import scenario_system
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.trace_format import (
     ARGUMENTS,
@@ -27,7 +28,6 @@ from roamcheck.checker.pubsub.trace_format import (
     loads,
     record,
 )
-from roamcheck.checker.traces.replay import Execution, build_trace
 from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.spec.protocols import PROTOCOLS

@@ -21,7 +21,7 @@ from support.sweeps import DEADLY, DEADLY_OUTCOMES, LIMITS, outcomes, small_plan
 JOB = Job("a", 0, None)
 WAITING = """
 import os, time
-from roamcheck.checker.interrupts import install_signal_handlers
+from roamcheck.checker.core.support.interrupts import install_signal_handlers
 from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.checker.sweeps.local_store import LocalStore
 from roamcheck.checker.sweeps.pipeline import run_jobs

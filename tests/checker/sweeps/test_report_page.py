@@ -10,11 +10,11 @@ import pytest
 
 from roamcheck.app.figures import plot_verdicts
 from roamcheck.app.pages import sweep_causes
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.sweeps.parquet import to_table
 from roamcheck.checker.sweeps.report.overview import Counts, heat_map
 from roamcheck.checker.sweeps.rows import error_columns
 from roamcheck.checker.sweeps.storage import LocalStore
-from roamcheck.checker.verdicts.exit_code import ExitCode
 from support.commands import roamcheck
 from support.reports import report_json, sweep_counting
 

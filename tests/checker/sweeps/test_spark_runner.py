@@ -60,7 +60,7 @@ def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
         import sys
         from pathlib import Path
 
-        loaded = "roamcheck.checker.engines.compiled.engine" in sys.modules
+        loaded = "roamcheck.checker.core.engines.compiled.engine" in sys.modules
         yield Path(f"/proc/{os.getppid()}/cmdline").read_text(), loaded, gc.get_freeze_count()
 
     result = session.sparkContext.parallelize(range(2), 2).mapPartitions(inspect_worker).collect()

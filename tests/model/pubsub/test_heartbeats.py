@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from roamcheck import Result, check, load
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.explorer.enumeration.space import (
     HEARTBEAT_KINDS,
@@ -30,7 +31,6 @@ from roamcheck.checker.proofs.next_hops import (
 from roamcheck.checker.proofs.symbolic import Oracle
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import Disabled, State, StepKind, fire
 from roamcheck.model.scenario import (
     Free,

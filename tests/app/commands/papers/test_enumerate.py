@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck.app.cli import main
+from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.explorer.enumeration import batch
 from roamcheck.checker.explorer.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.explorer.enumeration.space import (
@@ -25,7 +26,6 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
-from roamcheck.checker.extras import install_hint
 from roamcheck.checker.pubsub.config import make_config
 from roamcheck.checker.pubsub.coverage.causes import Cause
 from roamcheck.checker.pubsub.coverage.line_tags import Lines

@@ -6,11 +6,11 @@ import signal
 import pytest
 
 from roamcheck import LATER, Network, Node, check, search
+from roamcheck.checker.core.live import known_states
+from roamcheck.checker.core.live.observer import Observer
+from roamcheck.checker.core.support.options import STRATEGIES
 from roamcheck.checker.explorer.sampling import live_runs
 from roamcheck.checker.explorer.sampling import search as sampling
-from roamcheck.checker.live import known_states
-from roamcheck.checker.live.observer import Observer
-from roamcheck.checker.options import STRATEGIES
 from roamcheck.nodes.errors import ModelError
 
 SEEN = []

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 import roamcheck
-from roamcheck.checker.engines.reference import explore
+from roamcheck.checker.core.search.reference import explore
 from roamcheck.checker.proofs.unbounded import abstraction, refinement_check, scenarios
 from roamcheck.checker.proofs.unbounded.protocol import STEPS
 from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement

@@ -4,7 +4,7 @@ from importlib import resources
 
 import pytest
 
-from roamcheck.checker.engines.auto import explore
+from roamcheck.checker.core.engines.auto import explore
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.coverage.guards import GuardCoverage, guards, uncovered_guards
 from roamcheck.model.scenario import parse_scenario

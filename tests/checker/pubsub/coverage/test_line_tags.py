@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from roamcheck.checker.engines.reference import explore
+from roamcheck.checker.core.search.reference import explore
+from roamcheck.checker.core.verdicts.verdict import Violated
 from roamcheck.checker.pubsub.coverage.line_tags import (
     Lines,
     describe,
@@ -18,7 +19,6 @@ from roamcheck.checker.pubsub.coverage.line_tags import (
     select_numbering,
 )
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
     Disabled,
     Footprint,

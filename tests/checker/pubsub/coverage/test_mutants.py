@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.engines import reference
-from roamcheck.checker.engines.compiled import engine as compiled
+from roamcheck.checker.core.engines.compiled import engine as compiled
+from roamcheck.checker.core.search import reference
 from roamcheck.checker.pubsub.coverage.guards import guards
 from roamcheck.checker.pubsub.coverage.instrumentation import LineRange, source, tags
 from roamcheck.checker.pubsub.coverage.mutants import (

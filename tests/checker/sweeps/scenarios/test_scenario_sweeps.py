@@ -19,11 +19,11 @@ import pytest
 
 from roamcheck import check
 from roamcheck.app.cli import main
-from roamcheck.checker.loading.loader import scenario_system
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.random_scenarios import GenerationLimits
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.checker.pubsub.trace_format import loads
-from roamcheck.checker.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import MAX_CHUNK_SECONDS, make_chunks
 from roamcheck.checker.sweeps.rows import JobLimits
 from roamcheck.checker.sweeps.scenarios.jobs import Axes, Radio, Source, parse_radio, plan_scenarios

@@ -6,10 +6,10 @@ from random import Random
 import pytest
 
 from roamcheck import ALL, Close, Crash, ModelError, Network, Node, Open, Send, check, search
-from roamcheck.checker.engines import auto
-from roamcheck.checker.engines.memoized.partial_order import trial
-from roamcheck.checker.engines.reference import explore
-from roamcheck.checker.loading.networks import NetworkSystem
+from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.search.reference import explore
 from roamcheck.model.compiler.faults.connections import LANES
 from support.oracle.generator import pick
 

@@ -1,0 +1,1 @@
+"""The general checker, which knows none of the features. Start at `check.py`."""

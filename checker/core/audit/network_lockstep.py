@@ -1,0 +1,143 @@
+"""The lockstep of a network: real nodes against thawed ones, with their timers and actions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
+from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.live.networks import NetworkExecutor
+from roamcheck.checker.core.live.structure import Comparison, Difference, shape_of, short
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.interface import Property, PropertyKind, State
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.snapshot import Packet, is_snapshot, unpack
+
+from .lockstep import Claims, Disagrees, Lockstep, Position
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.live.live_nodes import LiveState
+
+LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
+
+
+class NetworkLockstep(Lockstep):
+    """`compiler` is the one that built the search's model."""
+
+    executor: NetworkExecutor
+    shapes = staticmethod(shape_of)
+
+    def __init__(
+        self,
+        executor: NetworkExecutor,
+        tables: MemoTables,
+        memos: PredicateMemos,
+        claims: Claims,
+        compiler: NetworkCompiler,
+    ) -> None:
+        self.compiler = compiler
+        super().__init__(executor, tables, memos, claims)
+        self.names = [*compiler.nodes]  # the nodes occupy the first slots
+        self.thawed: dict[Any, Any] = {}  # by snapshot; only the comparison reads these
+        self.current: dict[object, Any] = {}  # by `LiveState` of the latest state, its snapshot
+        self.last_row: Row = ()
+        if executor.objects is not None:
+            executor.objects.on_rebuild = self.require_repeated
+
+    def is_comparable(self, prop: Property) -> bool:
+        # A node that changes its class also changes what a liveness property demands of it.
+        if prop.kind in LIVENESS_KINDS and self.compiler.changing_nodes:
+            return False
+        return prop.name in self.executor.direct
+
+    def follow(self, before: Position | None, state: State, rows: Any) -> Position:
+        objects = self.executor.objects
+        if objects is not None and (damage := objects.wire.damage) is not None:
+            raise Disagrees(damage._replace(subject=f"the copy of {damage.subject}"))
+        return super().follow(before, state, rows)
+
+    def visit(self, position: Position, may_go_on: bool) -> Position | None:
+        state, row = position
+        nodes: list[tuple[Any, Any]] = [
+            (state[slot], self.tables.values[row[slot]]) for slot in range(len(self.names))
+        ]
+        if self.executor.objects is not None:
+            self.current = {a.node: b.node for a, b in nodes if is_snapshot(a.node)}
+        for slot, (live, searched) in enumerate(nodes):
+            if len(self.execution) == 1 or row[slot] != self.last_row[slot]:
+                self.compare_queries(self.names[slot], live, searched)
+        self.last_row = row
+        return super().visit(position, may_go_on)
+
+    def compare_queries(self, name: str, live: NodeState, searched: NodeState) -> None:
+        """Compare the timers and actions of a node, which share their steps."""
+        layout = self.executor.layout
+        subject = f"the timers of {name}"
+        # The search's side comes first, since only it reports an exception as a handler's.
+        expected = self.searched(subject, lambda: dict(self.compiler.timers(searched)))
+        timers = self.executed(subject, lambda: layout.timers(live))
+        if timers != expected:
+            self.disagree(subject, short.repr(timers), short.repr(expected))
+        subject = f"the actions of {name}"
+        listed = self.searched(subject, lambda: self.compiler.actions(searched))
+        actions = self.executed(subject, lambda: layout.actions(live))
+        # The search lists the actions of every set order, so it may have more.
+        for action in actions:
+            if next(Comparison(has_sharing=False).matches(action, listed), None) is None:
+                if self.claims.skipped_orders():
+                    raise Unrepeatable
+                self.disagree(subject, f"include {unpack(action)!r}", repr([*listed]))
+
+    def compare_slot(self, slot: int, live: Any, value_id: int) -> Difference | None:
+        if slot >= len(self.names):
+            if is_same_channel(live, self.tables.values[value_id]):
+                return None
+            return super().compare_slot(slot, live, value_id)
+        name = self.names[slot]
+        searched: Any = self.tables.values[value_id]
+        # Without a latency, the clocks are bits for fairness, which the executor does not have.
+        for part in ("up", "links", "clocks")[: 2 if self.compiler.net.latency is None else 3]:
+            mine, theirs = getattr(live, part), getattr(searched, part)
+            if mine != theirs:
+                return Difference(f"{name} ({part})", short.repr(mine), short.repr(theirs))
+        if is_snapshot(live.node):
+            return self.compare_object(name, live.node, searched.node)
+        return Comparison(has_sharing=False).difference(name, live.node, searched.node)
+
+    def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
+        if snapshot.has_failed:
+            return Difference(name, "has not raised", "has raised an exception")
+        if snapshot not in self.thawed:
+            self.thawed[snapshot] = self.searched(name, snapshot.restore)
+        ignore = live.live.definition.kind.ignore
+        comparison = Comparison(ignore, has_order=not snapshot.is_merged, shapes=self.shapes)
+        found = comparison.difference(name, live.restore(), self.thawed[snapshot])
+        if found is not None:
+            return found
+        # Two outcomes may differ in nothing but the timers that they have set.
+        timers, expected = live.live.timers, dict(snapshot.variants[0].timers)
+        if timers != expected:
+            return Difference(f"the timers of {name}", short.repr(timers), short.repr(expected))
+        return None
+
+    def require_repeated(self, live: LiveState) -> None:
+        """Give up an execution if a node that was built anew is not what it was before.
+
+        A set of objects is ordered by their addresses, so this is no fault of the search.
+        """
+        if live in self.current and self.compare_object(live.name, live, self.current[live]):
+            live.spoil()
+            raise Unrepeatable
+
+
+def is_same_channel(live: Any, searched: Any) -> bool:
+    """Return whether two tuples plainly have the same messages. False means nothing.
+
+    A packet's digest suffices, because `Wire` has compared the packet with the message.
+    """
+    if type(live) is not tuple or type(searched) is not tuple or len(live) != len(searched):
+        return False
+    return all(
+        a is b or (isinstance(a, Packet) and a == b) for a, b in zip(live, searched, strict=True)
+    )

@@ -1,0 +1,139 @@
+"""Run a trace once more on live objects, to learn what its handlers print and log.
+
+A search calls a handler for every outcome and timer, twice, and never again for a known input. Its
+output therefore says little about one execution. The audit's executor calls each handler as a real
+process would, and its lockstep recognizes the outcome that the trace has taken.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.core.live.executor import Unrepeatable
+from roamcheck.checker.core.results.replay import path_in
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import is_handler_failure
+from roamcheck.model.interface import Disabled, Model, State, fire
+from roamcheck.nodes.errors import RoamcheckError
+
+from .lockstep import NO_CLAIMS, Disagrees, Inconclusive
+from .network_lockstep import NetworkLockstep
+
+MAX_STARTS = 200  # random starts, of which one has to give the trace's initial state
+TakeOutput = Callable[[], str]  # returns what has been written since its last call
+
+
+def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
+    """Return the output of the nodes' start, and then that of each step.
+
+    The list ends early if the execution cannot be repeated.
+    """
+    assert isinstance(trace.system, System)
+    builder = trace.system.builder()
+    outputs: list[str] = []
+
+    def rerun(model: Model) -> None:
+        outputs.clear()
+        lockstep = builder.lockstep(model, None, NO_CLAIMS)
+        path = path_in(model, trace)
+        state = model.initial_states[path.initial]
+        if isinstance(lockstep, NetworkLockstep):
+            runner: Rerun = LiveRerun(model, take_output, lockstep)
+        else:
+            runner = Rerun(model, take_output)
+        outputs.append(runner.start(state))
+        for index in path.steps:
+            after = attempt(model, index, state, take_output)
+            outputs.append(runner.step(index, after))
+            if isinstance(after, tuple):
+                state = after
+
+    with suppress(Unrepeatable, Inconclusive, RoamcheckError, KeyError):
+        builder.with_model(rerun)
+    return outputs
+
+
+def attempt(
+    model: Model, index: int, state: State, take_output: TakeOutput
+) -> State | Disabled | None:
+    """Fire a step, after discarding earlier output. Return None if its handler raises."""
+    take_output()
+    try:
+        return fire(model, model.steps[index], state)
+    except Exception as error:
+        if not is_handler_failure(model, error):
+            raise
+        return None
+
+
+class Rerun:
+    """For a model without live objects: a step's output is that of the search's own step."""
+
+    def __init__(self, model: Model, take_output: TakeOutput) -> None:
+        self.model = model
+        self.take_output = take_output
+
+    def start(self, expected: State) -> str:
+        """Return the output of reaching an initial state."""
+        return ""
+
+    def step(self, index: int, expected: State | Disabled | None) -> str:
+        """Return the output of the step that has just given `expected`, or None by raising."""
+        return self.take_output()
+
+
+class LiveRerun(Rerun):
+    """Tries the outcomes of each step on live objects, until one has the expected state."""
+
+    def __init__(self, model: Model, take_output: TakeOutput, lockstep: NetworkLockstep) -> None:
+        super().__init__(model, take_output)
+        self.lockstep = lockstep
+        self.executor = lockstep.executor
+        self.state: State = ()
+        self.kept = ""  # of the current attempt, from before an object was rebuilt
+        if (objects := self.executor.objects) is not None:
+            # To go back, an object is given its old inputs again, and repeats their output.
+            objects.before_rebuild = self.keep_output
+            objects.on_rebuild = lambda _: take_output()
+
+    def keep_output(self) -> None:
+        self.kept += self.take_output()
+
+    def start(self, expected: State) -> str:
+        for _ in range(MAX_STARTS):
+            self.take_output()
+            self.kept = ""
+            self.state = self.executor.start()
+            self.keep_output()
+            output = self.kept
+            if self.matches(self.state, expected):
+                return output
+        raise Unrepeatable
+
+    def step(self, index: int, expected: State | Disabled | None) -> str:
+        for after, output in self.outcomes(self.lockstep.counterparts[index]):
+            if after is None and expected is None:
+                return output
+            if not isinstance(after, tuple) or not isinstance(expected, tuple):
+                continue
+            if self.matches(after, expected):
+                self.state = after
+                return output
+        raise Unrepeatable
+
+    def outcomes(self, index: int) -> Iterator[tuple[State | Disabled | None, str]]:
+        for _ in self.executor.scripts.runs():
+            self.kept = ""
+            after = attempt(self.executor.model, index, self.state, self.take_output)
+            self.keep_output()
+            yield after, self.kept
+
+    def matches(self, live: State, expected: State) -> bool:
+        try:
+            self.lockstep.follow(None, live, [MemoTables.encode(self.lockstep.tables, expected)])
+        except Disagrees:
+            return False
+        return True

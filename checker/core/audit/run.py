@@ -1,0 +1,100 @@
+"""Audit the result of a search, within a budget of steps."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from dataclasses import replace
+from functools import cache
+from math import isqrt
+
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.audit_report import Audit, Disagreement
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.verdict import Holds, Unreachable
+from roamcheck.model.interface import Model
+
+from .lockstep import MAX_LENGTH, Claims, Lockstep
+
+PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
+MIN_STEPS = 40  # a search that has wrongly merged states has small counts
+DISAGREES = "the audit disagrees with the search"
+
+
+def default_budget(stats: Stats, model: Model, base_steps: int = Lockstep.base_steps) -> int:
+    """Return a number of steps that costs about 50 ms, or a twentieth of a longer search.
+
+    It depends on counts alone, so that a result is repeatable. Larger searches are faster per
+    transition, hence the root.
+    """
+    predicates = sum(len(prop.predicates) for prop in model.properties)
+    affordable = max(base_steps, isqrt(stats.transitions) // 3)
+    affordable = affordable * PREDICATES_PER_STEP // max(predicates, PREDICATES_PER_STEP)
+    return max(MIN_STEPS, min(affordable, MIN_STEPS + 2 * stats.transitions))
+
+
+def has_claim(result: Result) -> bool:
+    """Return whether a result says that anything holds."""
+    if result.stats.interrupted:
+        return False
+    if any(isinstance(prop.verdict, Holds) for prop in result.properties.values()):
+        return True
+    # `no_exception` is not listed while it holds, but a successful exit claims it.
+    return result.ok and result[NO_EXCEPTION].ok
+
+
+def audited(
+    result: Result, builder: ModelBuilder, search: MemoizedSearch | None, budget: int | None
+) -> Result:
+    """Return the result with its audit, and without any `holds` if that disagrees.
+
+    `builder` must still hold the result's model. `search` has the tables that the search has filled
+    in this process, if any. A `budget` of None selects the default.
+    """
+    if budget == 0 or not has_claim(result):
+        return result
+    builder.verify()  # a search that has to be repeated needs no audit
+    lockstep = None
+    try:
+        lockstep = make_lockstep(result, builder, search)
+        if lockstep is None:
+            return result
+        # Twice the depth of the search, because a random walk takes detours.
+        max_length = min(2 * result.stats.depth + 10, MAX_LENGTH)
+        steps = budget or default_budget(result.stats, lockstep.model, lockstep.base_steps)
+        # One collection would walk all that the search has stored, and cost more than the audit.
+        with nullcontext() if budget else gc_disabled(may_collect=False):
+            found = lockstep.run(steps, max_length)
+    except KeyboardInterrupt:
+        audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)
+        return replace(result, audit=audit, stats=replace(result.stats, interrupted=True))
+    result = replace(result, audit=outcome(lockstep, found))
+    if found is None:
+        return result
+    # That a goal is unreachable is a claim about all states too.
+    properties = {
+        name: prop.doubted(DISAGREES) if isinstance(prop.verdict, Unreachable) else prop
+        for name, prop in result.properties.items()
+    }
+    return replace(result, properties=properties).doubted(DISAGREES)
+
+
+def outcome(lockstep: Lockstep, found: Disagreement | None = None) -> Audit:
+    return Audit(lockstep.agreed, lockstep.executor.has_live_objects, found)
+
+
+def make_lockstep(
+    result: Result, builder: ModelBuilder, search: MemoizedSearch | None
+) -> Lockstep | None:
+    claimed = [n for n, v in result.verdicts.items() if isinstance(v, Holds | Unreachable)]
+    claims = Claims(
+        properties=claimed,
+        found_exception=result.failure is not None,
+        skipped_orders=cache(builder.has_skipped_orders),
+    )
+    model = result.model
+    assert model is not None
+    return builder.lockstep(model, search, claims)

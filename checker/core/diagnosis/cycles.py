@@ -1,0 +1,387 @@
+"""Find a cycle of steps that can be repeated, and that makes the state larger each time.
+
+A uniformly random run of concurrent nodes hardly ever repeats a sequence of steps. So after a
+random start, each sample run follows a fixed rule: the same priorities throughout, or taking turns.
+If the model's control is finite, the steps of such a run become periodic, even as its data grows.
+
+The period is then *pumped*: fired again and again. Only one outcome proves the model infinite: the
+nodes are as before and the queues are longer, as in the Karp-Miller construction. A counter may
+have a bound that no number of rounds reveals, so its growth is reported as observed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from itertools import cycle, groupby, pairwise
+from random import Random
+from time import thread_time
+from typing import Any
+
+from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables, Row
+from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.results.replay import Execution, execute_step
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.model.interface import Disabled, Model, Slot, State, fire
+from roamcheck.model.network import ALL, Network
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.values.identity import identity, is_same
+
+from .deadline import Deadline, OutOfTime
+from .growth import GrownPart
+from .parts import Parts, message_kind
+from .sizes import fault_of
+
+BATCHES = 4
+RUNS_PER_BATCH = 16
+MAX_RANDOM_START = 24  # steps
+CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
+TRIAL_ROUNDS = 12
+MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
+PROGRAM_ROUNDS = 128  # in place of that, since each step of a program costs milliseconds
+MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
+MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
+STEPS_PER_SIZE_TEST = 4  # measuring is slow
+ROUNDS_PER_SIZE_TEST = 32
+SIZE_PER_STEP = 1_000  # a state of this size costs one more step
+STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
+# A handler may get much slower as its node grows, as a `History` with many abandoned calls does.
+MAX_CPU_SECONDS = 10
+
+
+class OutOfSteps(Exception):
+    """The budget is spent."""
+
+
+@dataclass
+class Budget:
+    """The steps that remain. It outlives a rebuild of the model."""
+
+    steps: int
+    deadline: Deadline
+    # At this CPU time the steps count as spent, and the diagnosis goes on with what it has.
+    cut_off: float = field(default_factory=lambda: thread_time() + MAX_CPU_SECONDS)
+
+    def spend(self, steps: int) -> None:
+        self.deadline.check()
+        self.steps -= steps
+        if thread_time() >= self.cut_off:
+            self.steps = min(self.steps, -1)
+        if self.steps < 0:
+            raise OutOfSteps
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A cycle that has grown something for a few rounds."""
+
+    stem: Execution  # the path to its first state
+    steps: tuple[int, ...]
+    states: list[State]  # before each round, and after the last
+    part: GrownPart
+    is_endless: bool
+
+    @property
+    def key(self) -> tuple[frozenset[int], str]:
+        return frozenset(self.steps), self.part.name
+
+
+class BriefPresenter(NodePresenter):
+    """Names only the kind of a message. Its content may differ from round to round."""
+
+    def format_message(self, message: Any) -> str:
+        return message_kind(message)
+
+    def headline(self, step: TraceStep) -> str:
+        if step.action == "act" and not isinstance(step.message, str):
+            return f"{step.arguments['node']} performs action {message_kind(step.consumed)}"
+        return super().headline(step)
+
+
+class CycleSearch:
+    """Sample runs of one build of a model."""
+
+    def __init__(self, model: Model, network: Network, budget: Budget) -> None:
+        self.model = model
+        self.network = network
+        self.budget = budget
+        self.tables = MemoTables(model)
+        self.parts = Parts(model)
+        self.rng = Random(0)
+        self.starts = [*filter(model.satisfies_constraints, model.initial_states)]
+        self.max_size = MAX_ADDED_SIZE + 2 * self.parts.size(model.initial_states[0])
+        self.evaluations = 0  # those that the budget has paid for
+        self.ended_runs = 0  # that ran out of new values
+        self.longest_ended = 0  # in steps
+        self.run_length = 0  # of the current run
+        self.has_open_run = False  # whether a run or a cycle was given up before its end
+        self.bounded: set[tuple[frozenset[int], str]] = set()  # the keys of cycles that ended
+        self.growth: Execution | None = None  # some rounds of the cycle that `run` has returned
+
+    def run(self) -> tuple[GrowingCycle | None, int]:
+        """Return a growing cycle if there is one, and the number of runs if all of them ended."""
+        for _ in range(BATCHES if self.starts else 0):
+            candidates = []
+            try:
+                for number in range(RUNS_PER_BATCH):
+                    if candidate := self.sample(takes_turns=number % 2 == 1):
+                        candidates.append(candidate)
+            except OutOfSteps:  # the last run was cut short, which matters if it was unusually long
+                self.has_open_run |= self.run_length > 2 * self.longest_ended
+            candidates.sort(key=lambda each: (not each.is_endless, len(each.steps)))
+            for candidate in candidates:
+                if candidate.key in self.bounded:
+                    continue
+                if found := self.confirm(candidate):
+                    return found, 0
+                if self.budget.steps < 0:
+                    return None, 0
+            if self.budget.steps < 0:
+                break
+        is_convincing = self.ended_runs >= RUNS_PER_BATCH // 2 and not self.has_open_run
+        return None, self.ended_runs if is_convincing else 0
+
+    # ---- sample runs -----------------------------------------------------------------------------
+
+    def sample(self, takes_turns: bool) -> Candidate | None:
+        """Follow one run until it falls into a growing cycle, or finds no more new values."""
+        rng = self.rng
+        rank = [rng.random() for _ in self.model.steps]  # the lowest goes first
+        random_steps = rng.randrange(MAX_RANDOM_START)
+        rows = [self.tables.encode(rng.choice(self.starts))]
+        visited = {*rows}
+        values = {*rows[0]}
+        steps: list[int] = []
+        last_new = 0  # the length of the run when a slot last took a new value
+        while len(steps) <= 2 * last_new + CHECKPOINTS[0]:
+            options = [item for item in self.successors(rows[-1]) if item[1] not in visited]
+            is_random = len(steps) < random_steps
+            options.sort(key=lambda item: rng.random() if is_random else rank[item[0]])
+            chosen = next((item for item in options if self.is_allowed(item[1])), None)
+            if chosen is None:
+                break
+            step, row = chosen
+            steps.append(step)
+            self.run_length = len(steps)
+            rows.append(row)
+            visited.add(row)
+            if takes_turns:
+                rank[step] = len(steps)
+            if not values.issuperset(row):
+                values.update(row)
+                last_new = len(steps)
+            is_due = len(steps) % STEPS_PER_SIZE_TEST == 0
+            is_large = is_due and self.is_too_large(self.tables.state(row))
+            if (is_large or len(steps) in CHECKPOINTS) and (found := self.candidate(steps, rows)):
+                return found
+            if is_large or len(steps) == CHECKPOINTS[-1]:
+                self.has_open_run = True
+                return None
+        self.ended_runs += 1
+        self.longest_ended = max(self.longest_ended, len(steps))
+        return None
+
+    def successors(self, row: Row) -> list[tuple[int, Row]]:
+        found = []
+        with self.tolerating_errors():
+            for step, after in self.tables.transitions(row, quiescent=False):
+                if after is not None:
+                    found.append((step, after))
+        evaluations = sum(self.tables.evaluated)
+        self.budget.spend(1 + STEPS_PER_EVALUATION * (evaluations - self.evaluations))
+        self.evaluations = evaluations
+        return found
+
+    def is_allowed(self, row: Row) -> bool:
+        return self.model.satisfies_constraints(self.tables.state(row))
+
+    def is_too_large(self, state: State) -> bool:
+        with self.tolerating_errors():
+            return self.parts.size(state) > self.max_size
+        return True
+
+    @contextmanager
+    def tolerating_errors(self) -> Iterator[None]:
+        """Abandon a block in which the user's code raises. Reporting that is up to the search."""
+        try:
+            yield
+        except (RebuildModel, MemoryError, OutOfSteps, OutOfTime):
+            raise
+        except Exception:
+            self.has_open_run = True
+
+    # ---- pumping ---------------------------------------------------------------------------------
+
+    def candidate(self, steps: list[int], rows: list[Row]) -> Candidate | None:
+        """Return the cycle that the second half of a run repeats, if it grows something."""
+        middle = len(steps) // 2
+        tail = steps[middle:]
+        period = next((n for n in range(1, len(tail) // 2 + 1) if tail[n:] == tail[:-n]), None)
+        if period is None:
+            return None
+        # A timer is where a reader expects a cycle to begin.
+        actions = [self.model.steps[step].action for step in tail[:period]]
+        offset = actions.index("timeout") if "timeout" in actions else 0
+        loop = tuple(tail[offset : offset + period])
+        if {*actions} == {"tick"}:
+            return None
+        states = [self.tables.state(rows[middle + offset])]
+        if not self.pump(loop, states, TRIAL_ROUNDS, self.budget):
+            return None
+        if (part := self.grown(states)) is None:
+            return None
+        initial = self.model.initial_states.index(self.tables.state(rows[0]))
+        stem = Execution(tuple(steps[: middle + offset]), initial)
+        found = Candidate(stem, loop, states, part, self.is_endless(loop, states))
+        return found if found.is_endless or found.key not in self.bounded else None
+
+    def pump(self, loop: Sequence[int], states: list[State], rounds: int, budget: Budget) -> bool:
+        """Add the state after each further round. Return False if the cycle turns out to end.
+
+        It stops after `rounds` in all, or sooner if the state gets too large.
+        """
+        state = states[-1]
+        seen = {*states}
+        if self.is_too_large(state):
+            return True
+        with self.tolerating_errors():
+            while len(states) <= rounds:
+                for index in loop:
+                    budget.spend(1)
+                    after = fire(self.model, self.model.steps[index], state)
+                    if isinstance(after, Disabled) or not self.model.satisfies_constraints(after):
+                        return False
+                    state = after
+                if state in seen:
+                    return False
+                seen.add(state)
+                states.append(state)
+                # Explosive growth shows early, so later tests may be further apart.
+                if len(states) < ROUNDS_PER_SIZE_TEST or len(states) % ROUNDS_PER_SIZE_TEST == 0:
+                    size = self.parts.size(state)
+                    budget.spend(size // SIZE_PER_STEP)
+                    if size > self.max_size:
+                        break
+            return True
+        return False
+
+    def grown(self, states: Sequence[State]) -> GrownPart | None:
+        with self.tolerating_errors():
+            part = self.parts.grown(states) if len(states) > 2 else None
+            # A queue cannot outgrow a capacity, however many rounds that would take.
+            if part and (part.queue is None or self.network.capacity == ALL):
+                return part
+        return None
+
+    def confirm(self, candidate: Candidate) -> GrowingCycle | None:
+        """Return the cycle in words, unless more rounds show that its growth ends."""
+        states = [*candidate.states]
+        part: GrownPart | None = candidate.part
+        if not candidate.is_endless:
+            # This has its own allowance, so that the sample runs cannot leave it without steps.
+            granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
+            allowance = replace(self.budget, steps=granted)
+            most = PROGRAM_ROUNDS if self.network.has_programs() else MAX_ROUNDS
+            try:
+                goes_on = self.pump(candidate.steps, states, most, allowance)
+            except OutOfSteps:
+                goes_on = len(states) > MIN_ROUNDS
+                self.has_open_run = True
+            self.budget.steps -= granted - allowance.steps
+            part = self.grown(states) if goes_on else None
+        if part is None:
+            self.bounded.add(candidate.key)
+            return None
+        rounds = candidate.steps * min(len(states) - 1, MIN_ROUNDS)
+        self.growth = replace(candidate.stem, steps=candidate.stem.steps + rounds)
+        steps = self.executed(candidate.steps, states[0])
+        return GrowingCycle(
+            part=part.name,
+            adds=part.adds,
+            steps=tuple(in_words(steps)),
+            rounds=len(states) - 1,
+            is_endless=candidate.is_endless,
+            advice=self.advice(part, steps),
+        )
+
+    def executed(self, loop: Sequence[int], state: State) -> list[TraceStep]:
+        """Return the steps of a round that is known to be possible."""
+        steps = []
+        for number, index in enumerate(loop, 1):
+            step = execute_step(BriefPresenter(), self.model, number, index, state)
+            assert isinstance(step, TraceStep)
+            steps.append(step)
+            state = step.after
+        return steps
+
+    def is_endless(self, loop: Sequence[int], states: Sequence[State]) -> bool:
+        """Return whether these rounds prove that the cycle can be repeated forever.
+
+        They do if only queues change, and every round is bound to receive the same messages. A
+        constraint could cut in at any length, and time makes the waiting messages overdue.
+        """
+        if self.model.constraints or any(is_tick(self.model.steps[index]) for index in loop):
+            return False
+        last_round = self.executed(loop, states[-2])
+        for slot, values in enumerate(zip(*states[len(states) // 2 :], strict=True)):
+            if all(is_same(values[0], value) for value in values):
+                continue
+            if slot not in self.parts.queues or not self.only_piles_up(slot, values, last_round):
+                return False
+        return True
+
+    def only_piles_up(self, slot: Slot, queues: Sequence[Any], steps: list[TraceStep]) -> bool:
+        """Return whether a queue gains the same in each round, and offers `steps` the same."""
+        contents = [[*map(identity, queue)] for queue in queues]
+        counts = [*map(Counter, contents)]
+        gain = counts[1] - counts[0]
+        if not gain or any(before + gain != after for before, after in pairwise(counts)):
+            return False
+        taken = [identity(s.before[slot][0]) for s in steps if s.step.footprint.takes == slot]  # type: ignore[index]  # a queue
+        if taken:  # what waits must continue the pattern of what a round takes
+            return all(item == wanted for item, wanted in zip(contents[-1], cycle(taken)))
+        is_unordered = self.network.order == "any"
+        return is_unordered or all(new[: len(old)] == old for old, new in pairwise(contents))
+
+    def advice(self, part: GrownPart, steps: Sequence[TraceStep]) -> str:
+        """Return the remedies that apply to this cycle and this network."""
+        if part.advice is not None:
+            return part.advice
+        remedies = []
+        actions = {step.action for step in steps}
+        has_move = any(fault_of(step.step) == "may" for step in steps)
+        if part.queue is None:
+            remedies.append("bound it in the model")
+        elif "timeout" in actions:
+            remedies.append("limit the retries or rounds of the timer")
+            if self.network.has_programs():
+                remedies.append("set patient = True in its program")
+        else:
+            remedies.append("limit what is sent")
+        if has_move and self.network.at_most == ALL:
+            remedies.append("limit the `may` moves with at_most=")
+        if part.queue is not None:
+            # A smaller capacity would exclude the initial states, and so everything.
+            initial: Any = self.starts[0]
+            capacity = max(2, *(len(initial[slot]) for slot in self.parts.queues))
+            remedies.append(f"set capacity={capacity}, which gives a bounded verdict")
+        elif self.network.constraint is None:
+            remedies.append("add a constraint=, which gives a bounded verdict")
+        else:
+            remedies.append("make the constraint cover it")
+        text = ", or ".join(remedies)
+        return f"{text[0].upper()}{text[1:]}."
+
+
+def in_words(steps: Sequence[TraceStep]) -> Iterator[str]:
+    """Yield a sentence for each step, and one for each stretch of ticks."""
+    for ticks, group in groupby(steps, lambda step: is_tick(step.step)):
+        if ticks:
+            count = len([*group])
+            yield "1 tick passes" if count == 1 else f"{count} ticks pass"
+        else:
+            yield from map(str, group)

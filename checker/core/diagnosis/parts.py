@@ -1,0 +1,183 @@
+"""Measure the channels and attributes of a network's states, and tell which of them grew.
+
+This may run while a search watches the globals, so it calls no `__repr__` of the user's: that of
+`attrs`, for one, changes a global.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, deque
+from collections.abc import Iterator, Mapping, Sequence, Sized
+from enum import Enum
+from typing import Any
+
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import live_node
+from roamcheck.checker.core.wording.paths import prefixes
+from roamcheck.model.compiler.channels import payload
+from roamcheck.model.interface import Model, Slot, State
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.segments import Segment
+from roamcheck.nodes.values.identity import attributes, identity
+from roamcheck.nodes.values.snapshot import is_snapshot, unpack
+
+from .growth import GrownPart, is_rising, per_round
+
+NUMBER = re.compile(r"\d+(?:\.\d+)?")
+MAX_KINDS_NAMED = 3
+MAX_WORDS = 50_000  # in the text of one value
+MAX_DECIMAL_BITS = 2_000  # Python refuses to print much larger integers in decimal
+
+
+class Parts:
+    """The parts of one model's states."""
+
+    def __init__(self, model: Model) -> None:
+        self.names = [spec.name for spec in model.layout.slots]
+        links = LinkSlots.of(model)
+        self.channels = links.channels
+        requests = (slot for slot, name in enumerate(self.names) if name.startswith("(links of "))
+        self.queues = {*links.channels, *links.returns, *links.ended, *requests}
+        self.queues.update(*links.lanes)
+        self.known_texts: dict[str, dict[str, str]] = {}  # by a node's identity
+
+    def texts(self, slot: Slot, value: Any) -> dict[str, str]:
+        """Return a node's text by attribute, or any other value's under the empty name.
+
+        Clocks are left out, since they are bounded. The newest message stands for its queue.
+        """
+        if slot in self.queues:
+            return {"": plain_text(unpack(payload(value[-1]))) if value else ""}
+        if not isinstance(value, NodeState):
+            return {"": plain_text(value)}
+        if (key := identity(value.node)) not in self.known_texts:
+            self.known_texts[key] = attribute_texts(value.node)
+        return self.known_texts[key]
+
+    def size(self, state: State) -> int:
+        """Return about how many characters and messages the state holds."""
+        texts = (text for item in enumerate(state) for text in self.texts(*item).values())
+        return sum(map(len, texts)) + self.queued(state)
+
+    def queued(self, state: Any) -> int:
+        return sum(len(state[slot]) for slot in self.queues)
+
+    def grown(self, states: Sequence[State]) -> GrownPart | None:
+        """Return a part that grew in both halves of the rounds between `states`; a queue first."""
+        half = (len(states) - 1) // 2
+        samples = states[-1 - 2 * half], states[-1 - half], states[-1]
+        found = [
+            part
+            for slot, values in enumerate(zip(*samples, strict=True))
+            for part in self.grown_in(slot, values, half)
+        ]
+        return min(found, key=lambda part: (part.queue is None, part.adds is None), default=None)
+
+    def grown_in(self, slot: Slot, values: Sequence[Any], rounds: int) -> Iterator[GrownPart]:
+        """Yield the parts of a slot that grew over three of its values, `rounds` apart."""
+        label = self.names[slot].strip("()")
+        name = f"channel {label}" if slot in self.channels else f"part '{label}' of the state"
+        if slot in self.queues and is_rising([*map(len, values)]):
+            yield GrownPart(name, added_messages(values, rounds), slot)
+            return
+        if is_program(values[-1]):
+            from roamcheck.programs.checking.diagnosis import grown_in_program  # imports asyncio
+
+            yield from filter(None, [grown_in_program(label, [v.node for v in values], rounds)])
+            return
+        texts = [self.texts(slot, value) for value in values]
+        for attribute in texts[-1]:
+            history = [text.get(attribute, "") for text in texts]
+            if not is_rising([*map(len, history)]) and not is_rising([*map(magnitude, history)]):
+                continue
+            if attribute:
+                live = [getattr(live_node(value.node), attribute, None) for value in values]
+                yield GrownPart(f"attribute {attribute} of {label}", added_amount(live, rounds))
+            else:
+                yield GrownPart(f"content of a message in {label}" if slot in self.queues else name)
+
+
+def is_program(value: object) -> bool:
+    """Return whether the value of a slot is a `Program`."""
+    return isinstance(value, NodeState) and is_snapshot(value.node) and value.node.kind._is_program
+
+
+def attribute_texts(node: Any) -> dict[str, str]:
+    if not is_snapshot(node):
+        fields = node._asdict() if hasattr(node, "_asdict") else attributes(node)
+        return {name: plain_text(value) for name, value in fields.items()}
+    lines: dict[str, list[str]] = {}
+    for path, text in node.paths().items():
+        lines.setdefault(prefixes(path)[0], []).append(f"{path} {text}")
+    return {name: " ".join(group) for name, group in lines.items()}
+
+
+def plain_text(value: Any) -> str:
+    """Return the numbers and strings in a value, with a mark for everything else."""
+    words: list[str] = []
+    pending = [value]
+    entered = set()  # mutable objects may form cycles
+    while pending and len(words) < MAX_WORDS:
+        item = pending.pop()
+        if type(item) is int:
+            words.append(hex(item) if item.bit_length() > MAX_DECIMAL_BITS else str(item))
+            continue
+        if type(item) in (str, bytes, float):
+            words.append(repr(item))
+            continue
+        words.append("·")
+        if isinstance(item, tuple | frozenset):
+            pending += item
+        elif id(item) not in entered and not callable(item) and not isinstance(item, Enum):
+            entered.add(id(item))
+            if isinstance(item, Mapping):
+                pending += item.items()
+            else:
+                pending += (
+                    item if isinstance(item, list | set | deque) else attributes(item).values()
+                )
+    return " ".join(words)
+
+
+def magnitude(text: str) -> float:
+    """Return the sum of the numbers in a text, which rises with a counter at any depth."""
+    return sum(map(float, NUMBER.findall(text)))
+
+
+def added_amount(values: Sequence[Any], rounds: int) -> str | None:
+    """Return what a round adds to a number or container, such as "1" or "2 items"."""
+    if all(type(value) is int for value in values):
+        step = per_round(values, rounds)
+        return None if step is None else f"{step:,}"
+    if all(isinstance(value, Sized) for value in values):
+        step = per_round([*map(len, values)], rounds)
+        unit = "character" if isinstance(values[0], str) else "item"
+        return None if step is None else f"{step:,} {unit}{'s' * (step != 1)}"
+    return None
+
+
+def added_messages(queues: Sequence[Any], rounds: int) -> str | None:
+    """Return what a round adds to a queue, such as "1 Forward and 2 Ping"."""
+    total = per_round([*map(len, queues)], rounds)
+    if total is None:
+        return None
+    counts = [Counter(map(message_kind, queue)) for queue in queues]
+    added = {kind: per_round([c[kind] for c in counts], rounds) or 0 for kind in counts[-1]}
+    named = [f"{count} {kind}" for kind, count in sorted(added.items()) if count > 0]
+    if sum(added.values()) == total and len(named) <= MAX_KINDS_NAMED:
+        return " and ".join(named)
+    return f"{total} message{'s' * (total != 1)}"
+
+
+def message_kind(item: Any) -> str:
+    """Return the class of a message, or the string that it is or begins with."""
+    message = unpack(payload(item))
+    if isinstance(message, Segment):  # of a program's connection
+        return "write" if message.kind == "data" else message.kind
+    tag = message[0] if type(message) in (tuple, list) and message else message
+    if isinstance(tag, str):
+        return repr(tag)
+    if isinstance(tag, Enum):
+        return tag.name
+    return type(message).__name__

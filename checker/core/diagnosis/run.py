@@ -1,0 +1,225 @@
+"""Run the diagnosis for a check: once if the search takes long, and when it stops at a limit."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from math import inf
+from time import monotonic, process_time
+
+from roamcheck.checker.core.networks.builder import BuildableNetwork
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.results.replay import build_trace
+from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.support.options import EngineOptions
+from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
+from roamcheck.checker.core.support.text import escape_controls, wrap_words
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.traces.timing import Conflict
+from roamcheck.checker.core.traces.widened import ImpossibleTiming
+from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, limit_text
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.verdict import Progress
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import RoamcheckError
+
+from .deadline import Deadline, OutOfTime
+
+LOG = logging.getLogger("roamcheck")
+SECONDS_BEFORE_NOTE = 10
+# The search may yet finish, so its diagnosis gets only this share of the CPU time used so far.
+NOTE_SHARE = 0.08
+RETRY_GROWTH = 3  # if that is too short, it is repeated once the CPU time has grown by this factor
+NOTE_WIDTH = 80
+UNFINISHED = "the search did not finish"
+# The effort is the number of states in one count; sample runs get half as many steps. It follows
+# the size of the search, so that a small limit still gives a quick result.
+EFFORT_PER_STATE = 5
+MIN_EFFORT = 2_000
+MAX_EFFORT = 20_000
+NOTE_EFFORT = 4_000  # less, because the search may yet finish
+PROGRAM_EFFORT = 4_000  # at most, since each step of a program costs milliseconds
+MIN_SAMPLE_STEPS = 4_000
+
+
+def diagnose(
+    system: NetworkSystem, searched: int, max_effort: int = MAX_EFFORT, seconds: float = inf
+) -> Diagnosis:
+    """Return why the search of `system` goes on after `searched` states.
+
+    Raises OutOfTime after `seconds` of CPU time.
+    """
+    # Most checks finish without a diagnosis.
+    from .cycles import Budget, CycleSearch
+    from .sizes import CountingBuilder, count_states, factors
+
+    if system.network.has_programs():
+        max_effort = min(max_effort, PROGRAM_EFFORT)
+    effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
+    deadline = Deadline(seconds)
+    budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
+    # Merging dict orders is sound only once it is verified, so the sample runs do without.
+    exact = replace(system, merges_dicts=False)
+    try:
+        cycle, runs = exact.with_model(
+            lambda model: CycleSearch(model, system.network, budget).run()
+        )
+        if cycle is not None:
+            return Diagnosis(cycle)
+        builder = CountingBuilder(system)
+        whole = count_states(builder, effort, deadline)
+        return Diagnosis(
+            states=whole.states if whole.is_complete else None,
+            runs=runs,
+            factors=tuple(factors(builder, whole, searched, effort, deadline)),
+            overlapping=whole.overlapping,
+        )
+    except OutOfTime:
+        raise
+    except (RoamcheckError, MemoryError):  # in states that the search may never have reached
+        return Diagnosis()
+
+
+def impossible_growth(system: BuildableNetwork) -> Conflict | None:
+    """Look for a growing cycle in a widened model. If real time rules it out, return why."""
+    from .cycles import Budget, CycleSearch
+
+    budget = Budget(MIN_SAMPLE_STEPS, Deadline(inf))
+
+    def execute_growth(model: Model) -> None:
+        search = CycleSearch(model, system.network, budget)
+        search.run()
+        if search.growth is not None:
+            build_trace(system, model, search.growth, engine="")
+
+    try:
+        replace(system, merges_dicts=False).with_model(execute_growth)
+    except ImpossibleTiming as impossible:
+        return impossible.conflict
+    except (RoamcheckError, MemoryError):  # as in `diagnose`
+        pass
+    return None
+
+
+@dataclass
+class Diagnostician:
+    """Diagnoses the searches of one check. Only a network can be infinite, so only it is."""
+
+    builder: ModelBuilder
+    options: EngineOptions
+
+    def watching(
+        self, observe: Callable[[Progress], None] | None
+    ) -> Callable[[Progress], None] | None:
+        """Return a progress callback that also logs the diagnosis if the search takes long."""
+        if not isinstance(self.builder.system, NetworkSystem):
+            return observe
+        return with_note(observe, self.outlook(), self.note)
+
+    def outlook(self) -> str:
+        limit = self.state_limit()
+        return "no limit on states is set" if limit is None else f"it will stop at {limit}"
+
+    def note(self, progress: Progress, seconds: float) -> str:
+        assert isinstance(self.builder.system, NetworkSystem)
+        diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
+        total = diagnosis.states
+        # No limit is in the way, so the time goes elsewhere, such as into starting Spark's jobs.
+        if total is not None and total <= (self.options.max_states or inf):
+            return f"the model has {total:,} state{'s' * (total != 1)} in all"
+        if self.state_limit() is None:
+            diagnosis = replace(diagnosis, limit="max_memory")
+        lines = [self.outlook()]
+        for line in map(escape_controls, diagnosis.lines(is_running=True)):
+            lines += wrap_words(f"  {line}", NOTE_WIDTH, " " * (8 if line[0] == " " else 2))
+        return "\n".join(lines)
+
+    def state_limit(self) -> str | None:
+        limit = self.options.max_states
+        is_default = limit == self.builder.system.default_max_states
+        return None if limit is None else limit_text(limit, is_default)
+
+    def explained(self, result: Result) -> Result:
+        """Return the result with its diagnosis, if a limit stopped the search."""
+        system = self.builder.system
+        if not isinstance(system, NetworkSystem) or result.stats.complete:
+            return result
+        why = self.why_stopped(result)
+        stats = result.stats
+        if stats.stopped is None and (why or stats.interrupted):
+            stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
+        try:
+            if why is not None:
+                diagnosis = diagnose(system, stats.states)
+                stats = replace(stats, diagnosis=replace(diagnosis, limit=self.limit_of(result)))
+        except KeyboardInterrupt:
+            stats = replace(stats, interrupted=True)
+        return replace(result, stats=stats)
+
+    def limit_of(self, result: Result) -> str:
+        """Return the option to raise, for a search that a limit has stopped."""
+        if result.stats.stopped is not None:
+            return "max_memory"
+        return "max_states" if self.is_at_state_limit(result) else "max_depth"
+
+    def is_at_state_limit(self, result: Result) -> bool:
+        limit = self.options.max_states
+        return limit is not None and result.stats.states >= limit
+
+    def why_stopped(self, result: Result) -> str | None:
+        """Name the limit that stopped the search. None if something else ended it."""
+        stats = result.stats
+        options = self.options
+        if stats.interrupted:
+            return None
+        if options.first and result.exit_code is ExitCode.VIOLATED:
+            return None
+        if stats.stopped is not None:
+            is_memory = OUT_OF_MEMORY in stats.stopped or "--max-memory" in stats.stopped
+            return stats.stopped if is_memory else None
+        if self.is_at_state_limit(result):
+            return f"it reached {self.state_limit()} (--max-states)"
+        if options.max_depth is not None and stats.depth >= options.max_depth:
+            return f"it reached the limit of depth {options.max_depth:,} (--max-depth)"
+        return None
+
+
+def with_note(
+    observe: Callable[[Progress], None] | None,
+    outlook: str,
+    explain: Callable[[Progress, float], str] | None = None,
+) -> Callable[[Progress], None]:
+    """Return a progress callback that also logs a note once, if the search takes long.
+
+    `explain` gives a longer note than `outlook`, and gets the CPU seconds that it may take. If its
+    first attempt needs more, `outlook` is logged for the time being.
+    """
+    due = monotonic() + SECONDS_BEFORE_NOTE
+    began = process_time()
+    next_attempt = 0.0  # in CPU seconds since `began`
+
+    def attempt(progress: Progress, used: float) -> float:
+        """Log what is known, and return when to try again."""
+        try:
+            note = outlook if explain is None else explain(progress, NOTE_SHARE * used)
+        except OutOfTime:
+            if not next_attempt:
+                LOG.warning("note: still searching: %s", outlook)
+            return RETRY_GROWTH * (process_time() - began)
+        if not next_attempt:
+            LOG.warning("note: still searching: %s", note)
+        elif news := note.removeprefix(outlook):  # the outlook has been logged
+            LOG.warning("note: why the search takes long:%s%s", " " * (news == note), news)
+        return inf
+
+    def callback(progress: Progress) -> None:
+        nonlocal next_attempt
+        is_half_done = progress.expected is not None and progress.expected < 2 * progress.states
+        used = process_time() - began
+        if monotonic() > due and used >= next_attempt and not is_half_done:
+            next_attempt = attempt(progress, used)
+        if observe is not None:
+            observe(progress)
+
+    return callback

@@ -1,0 +1,187 @@
+"""Measure what multiplies the states of a network: count them with and without it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import Row
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.search.reference import StopSearch
+from roamcheck.checker.core.support.collector import gc_disabled
+from roamcheck.checker.core.verdicts.diagnosis import Factor
+from roamcheck.checker.core.verdicts.verdict import StepFailed
+from roamcheck.model.compiler.channels import Ended, Timed
+from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.interface import Model, Step, StepKind
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.values.identity import identity
+
+from .deadline import Deadline
+from .parts import is_program
+
+# The keywords of `Network` whose steps have an action of their own. Other faults name their budget.
+KEYWORDS = {
+    "lose": "losses",
+    "deliver again later": "duplicates",
+    "timeout too early": "early_timeouts",
+}
+MIN_FACTOR = 1.5  # a smaller one is not worth naming
+STATES_PER_EVALUATION = 4  # a count also ends if its handler calls cost more than its states
+STATES_PER_TEST = 100  # of that limit, and of the deadline
+MAX_DEPTH = 1_000  # deeper states of a narrow model may be too large to hold
+
+
+class CountingBuilder(NetworkBuilder):
+    """Verifies only complete counts. Verifying merged dict orders may cost more than a count."""
+
+    def verify(self) -> None:
+        return
+
+    def verify_complete_count(self) -> None:
+        super().verify()
+
+
+@dataclass(frozen=True)
+class Count:
+    """The outcome of a breadth-first search without properties."""
+
+    states: int
+    is_complete: bool
+    by_depth: list[int]  # the number of states up to each depth that was fully discovered
+    faults: list[str]  # the keywords of those that the model has
+    clocks: Factor | None
+    overlapping: tuple[str, ...]  # the programs with a budget of overlaps
+
+
+def fault_of(step: Step) -> str | None:
+    """Return the keyword of `Network` without which the model would not have this step."""
+    keyword = dict(step.arguments).get("budget") or KEYWORDS.get(step.action)
+    is_move = step.kind is StepKind.MAY and step.action != "act"  # that is a node's own action
+    return keyword or ("may" if is_move else None)
+
+
+def count_states(
+    builder: CountingBuilder, max_states: int, deadline: Deadline, without: str | None = None
+) -> Count:
+    """Count up to `max_states` states as a check would, but without partial-order reduction.
+
+    The steps of the fault `without` are left out. Unlike compiling another network, that lets all
+    counts share the results of handlers, which are most of their cost.
+    """
+
+    def next_milestone(search: MemoizedSearch) -> int | None:
+        deadline.check()
+        is_costly = sum(search.evaluated) * STATES_PER_EVALUATION > max_states
+        return None if is_costly else len(search.states) + STATES_PER_TEST
+
+    def count(model: Model) -> Count:
+        model = builder.symmetric_model(model) or model
+        steps = tuple(step for step in model.steps if not without or fault_of(step) != without)
+        model = replace(model, steps=steps, properties=())
+        search = MemoizedSearch(model, max_states, MAX_DEPTH, first=False)
+        search.milestone = STATES_PER_TEST
+        search.on_milestone = next_milestone
+        is_complete = False
+        try:
+            with gc_disabled(), suppress(StopSearch):
+                search.run(None)  # unlike `explore`, this lets Ctrl-C through
+                builder.verify_complete_count()
+                is_complete = True
+        except StepFailed as failed:
+            if isinstance(failed.cause, RebuildModel):
+                raise failed.cause from None
+        return Count(
+            states=len(search.states),
+            is_complete=is_complete,
+            by_depth=search.levels[1:],
+            faults=sorted({*filter(None, map(fault_of, steps))}),
+            clocks=None if without else clock_factor(search),
+            overlapping=overlapping_programs(model),
+        )
+
+    return builder.with_model(count)
+
+
+def overlapping_programs(model: Model) -> tuple[str, ...]:
+    values: Any = model.initial_states[0]
+    return tuple(
+        spec.name
+        for spec, value in zip(model.layout.slots, values, strict=True)
+        if is_program(value) and value.node.restore().overlaps
+    )
+
+
+def factors(
+    builder: CountingBuilder, whole: Count, searched: int, max_states: int, deadline: Deadline
+) -> list[Factor]:
+    """Return what multiplies the states, the largest factor first.
+
+    `whole` is the count of the whole model, which is also known to have `searched` states.
+    """
+    found = [
+        *budget_factors(builder, whole, searched, max_states, deadline),
+        *filter(None, [whole.clocks]),
+    ]
+    large = [each for each in found if each.states_with >= MIN_FACTOR * each.states_without > 0]
+    return sorted(large, key=lambda each: each.states_without / each.states_with)
+
+
+def budget_factors(
+    builder: CountingBuilder, whole: Count, searched: int, max_states: int, deadline: Deadline
+) -> Iterator[Factor]:
+    for keyword in whole.faults:
+        without = count_states(builder, max_states, deadline, keyword)
+        known = max(whole.states, searched)
+        total = without.states if without.is_complete else None
+        if total is not None and known >= MIN_FACTOR * total:
+            yield Factor(keyword, total, known, total_without=total)
+            continue
+        # The whole model's size is unknown, so compare as deep as both counts went.
+        depth = min(len(whole.by_depth), len(without.by_depth)) - 1
+        if depth >= 0 and not whole.is_complete:
+            yield Factor(keyword, without.by_depth[depth], whole.by_depth[depth], depth, total)
+
+
+def clock_factor(search: MemoizedSearch) -> Factor | None:
+    """Count the states that differ in more than their clocks. None if the model is not timed.
+
+    Leaving out the latency would measure another model, in which timers fire in any order.
+    """
+    tick = model_tick(search.model)
+    if tick is None:
+        return None
+    untimed = [identity(without_clocks(value)) for value in search.values]
+    rows: list[Row] = search.states
+    distinct = {tuple(map(untimed.__getitem__, row)) for row in rows}
+    timers = [
+        (latest, f"{name!r} of {spec.name}")
+        for spec, ids in zip(search.model.layout.slots, search.value_ids, strict=True)
+        for value in map(search.values.__getitem__, ids.values())
+        if isinstance(value, NodeState)
+        for name, _, latest in value.clocks
+    ]
+    ticks, timer = max(timers, default=(0, ""))
+    return Factor(
+        name="latency",
+        states_without=len(distinct),
+        states_with=len(search.states),
+        tick=format_microseconds(tick),
+        longest_timer=f"timer {timer} takes {ticks:,}" if ticks > 1 else None,
+    )
+
+
+def without_clocks(value: Any) -> Any:
+    match value:
+        case NodeState():
+            return value.with_clocks()
+        case Timed():
+            return value.item
+        case Ended():
+            return replace(value, messages=without_clocks(value.messages))
+    return tuple(map(without_clocks, value)) if type(value) is tuple else value

@@ -1,0 +1,230 @@
+"""The default engine: memoized search for small models, the compiled engine for large ones.
+
+Its results match the reference explorer's wherever the switch happens.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import cached_property
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.support.options import UNREDUCED, EngineOptions
+from roamcheck.checker.core.verdicts.findings import publish
+from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import RebuildModel
+
+from .handover import hand_over_by, hand_over_if_wide
+from .memoized.engine import MemoizedSearch
+from .memoized.partial_order.trial import (
+    ReductionTrial,
+    finish_reduced,
+    is_decided,
+    is_reducible,
+    is_too_large,
+)
+from .memoized.resumption import resume_or_start, suspend, task
+
+if TYPE_CHECKING:
+    from .compiled.storage.checkpoint import Checkpoint
+
+COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
+MAX_TRIAL_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
+STATE_BYTES = 150  # of a state in the memoized search, besides its slots
+SLOT_BYTES = 8
+NO_CHECKPOINT = "no checkpoint was written: the reduced search was too short to need one"
+
+
+def explore(
+    model: Model,
+    options: EngineOptions = UNREDUCED,
+    *,
+    observe: Callable[[Progress], None] | None = None,
+    checkpoint: Checkpoint | None = None,
+    **changes: Any,
+) -> Exploration:
+    """Explore `model` and return a verdict for each property, like `reference.explore`.
+
+    The arguments are those of `compiled.engine.explore`. Small models are never reduced. The
+    kernels reduce scenarios, and `memoized.partial_order` networks. `max_memory`, `checkpoint` and
+    `debug` select the compiled engine from the start, unless a short reduced search decides a
+    network. Raises EngineSetupError.
+    """
+    began = monotonic()
+    options = replace(options, **changes)
+    limits = options.max_states, options.max_depth, options.first
+    phase = PythonPhase(model, limits, options.reduce and is_reducible(model))
+    is_network = not model.is_scenario
+    notes: tuple[str, ...] = ()
+    if (options.max_memory is None and checkpoint is None and not options.debug) or needs_python(
+        model
+    ):
+        if (final := phase.run(observe)) is not None:
+            return replace(phase.conclude(final, observe), seconds=monotonic() - began)
+    elif is_network and phase.reduce and not options.debug:
+        if (final := phase.try_reduction(options.max_memory, checkpoint, observe)) is not None:
+            return phase.conclude(final, observe)
+        option = "--max-memory" if checkpoint is None else "--checkpoint"
+        notes = (
+            f"partial-order reduction was not applied: with {option}, it is used only if it"
+            " finishes quickly",
+        )
+    try:
+        publish(model, is_urgent=True)  # the compiled engine needs time to find them again
+        with defer_interrupts():  # an interrupted import would leave NumPy half loaded
+            from .compiled import engine as compiled  # slow to import
+            from .compiled.tables.value_table import Memos
+
+        search = phase.search
+        result = compiled.explore(
+            model,
+            options,
+            observe=observe,
+            checkpoint=checkpoint,
+            memos=None if search is None else Memos(search, search.predicates),
+            # Smaller models are not reduced. 0 skips that test for one known to be large enough.
+            reduction_threshold=COMPILE_THRESHOLD if phase.discovered < COMPILE_THRESHOLD else 0,
+        )
+    except KeyboardInterrupt:  # outside the compiled search loop, which handles its own
+        if phase.partial is None:
+            raise
+        result = replace(phase.partial, interrupted=True)
+    if result.counts.states > COMPILE_THRESHOLD:
+        result = replace(result, notes=notes)
+    return replace(phase.conclude(result, observe), seconds=monotonic() - began)
+
+
+def needs_python(model: Model) -> bool:
+    """Return whether the model has recurrence properties, which the kernels do not check."""
+    return any(prop.kind in RECURRENCE_KINDS for prop in model.properties)
+
+
+@dataclass
+class PythonPhase:
+    """The memoized search, and what it passes on to the compiled engine."""
+
+    model: Model
+    limits: tuple[int | None, int | None, bool]  # max_states, max_depth, first
+    reduce: bool  # whether partial-order reduction is allowed and sound
+    search: MemoizedSearch | None = None  # after the hand-over, only its tables are left
+    partial: Exploration | None = None  # the result at the hand-over
+    discovered: int = 0  # the states at the hand-over, which may have been before a rebuild
+
+    @cached_property
+    def learned(self) -> dict[Any, Any]:
+        """The decisions about this search, which outlive a rebuild that only adds steps."""
+        shared = {} if self.model.hints.learned is None else self.model.hints.learned
+        key = (PythonPhase, self.limits, self.reduce, task(self.model))
+        decisions: dict[Any, Any] = shared.setdefault(key, {})
+        return decisions
+
+    def run(self, observe: Callable[[Progress], None] | None) -> Exploration | None:
+        """Return the final result, or None to hand over.
+
+        To hand over is to leave the model to the compiled engine. The decision is kept in
+        `learned`, so that a rebuilt model skips this phase.
+        """
+        model = self.model
+        learned = self.learned
+        if "hand-over" in learned:
+            self.search, self.discovered = learned["hand-over"]
+            return None
+        search = self.search = resume_or_start(model, *self.limits)
+        if model.hints.keep_tables is not None:
+            model.hints.keep_tables(search)
+        trial = ReductionTrial(hand_over_if_wide, observe)
+        self.schedule(search, trial)
+        result = search.explore(observe)
+        if trial.is_postponed:
+            learned["postponed"] = True
+        # The trial of partial-order reduction has taken over from the plain search.
+        if trial.reduced is not None:
+            result = trial.result(search, result)
+            search.failed_state = None  # only a search that starts afresh repeats the trial
+        if result.failed is not None:
+            # A step raised. If that leads to a rebuilt model, its search may resume this one.
+            suspend(search, result.failed)
+            return result
+        if result.interrupted or trial.reduced is not None or not search.hands_over:
+            return result
+        self.partial = result
+        self.leave(search)
+        self.discovered = result.counts.states
+        learned["hand-over"] = search, self.discovered
+        return None
+
+    def try_reduction(
+        self,
+        max_memory: int | None,
+        checkpoint: Checkpoint | None,
+        observe: Callable[[Progress], None] | None,
+    ) -> Exploration | None:
+        """Return the result of a network's reduced search, or None to leave it to the kernels.
+
+        That search can neither spill nor be saved. So it counts only if it fits in `max_memory`,
+        and leaves nothing for a resumed search to do.
+        """
+        if "tried" in self.learned or (checkpoint is not None and checkpoint.is_stored()):
+            return None
+        search = resume_or_start(self.model, *self.limits)
+        max_states = sys.maxsize
+        if max_memory is not None:
+            state_bytes = STATE_BYTES + SLOT_BYTES * len(self.model.layout.slots)
+            max_states = int(max_memory * MAX_TRIAL_MEMORY / state_bytes)
+        if not 0 < COMPILE_THRESHOLD <= max_states:
+            return None
+        trial = ReductionTrial(lambda _: None, observe, max_states)
+        search.milestone = COMPILE_THRESHOLD
+        search.on_milestone = trial
+        result = trial.result(search, search.explore(None))
+        if result.failed is not None and isinstance(result.failed.cause, RebuildModel):
+            search.failed_state = None  # as in `run`
+            suspend(search, result.failed)
+            return result
+        if result.interrupted or trial.reduced is not None:
+            if checkpoint is None or result.interrupted:
+                return result
+            if is_decided(search, result) or result.failed is not None:
+                return replace(result, notes=(NO_CHECKPOINT,))
+        self.learned["tried"] = True
+        self.leave(search)
+        return None
+
+    def leave(self, search: MemoizedSearch) -> None:
+        """Keep the tables for the compiled engine. It finds the states again, so free those."""
+        self.search = search
+        search.ids.clear()
+        search.states.clear()
+
+    def schedule(self, search: MemoizedSearch, trial: ReductionTrial) -> None:
+        """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios.
+
+        A reducible scenario (a model that declares its idle slots) goes to the compiled engine. A
+        reducible network runs `trial`, which tries partial-order reduction in Python, unless a
+        resumed search is already past that size. Otherwise the search hands over once it is wide.
+        """
+        if needs_python(self.model):
+            return
+        search.milestone = COMPILE_THRESHOLD
+        if self.reduce and self.model.is_scenario:
+            hand_over_by(search, COMPILE_THRESHOLD)
+        elif COMPILE_THRESHOLD:
+            is_untried = self.reduce and len(search.states) <= COMPILE_THRESHOLD
+            search.on_milestone = trial if is_untried else hand_over_if_wide
+
+    def conclude(
+        self, result: Exploration, observe: Callable[[Progress], None] | None
+    ) -> Exploration:
+        """Return the final result. A network that was too large gets its postponed reduction."""
+        if self.model.is_scenario:
+            return result
+        max_states, _, _ = self.limits
+        if "postponed" in self.learned and is_too_large(result, max_states):
+            self.search = None  # free its states
+            result = finish_reduced(MemoizedSearch(self.model, *self.limits), result, observe)
+        return result

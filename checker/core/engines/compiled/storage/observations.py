@@ -1,0 +1,86 @@
+"""What a search records besides states, from which its warnings and `unreached` are derived.
+
+Spark tasks report these observations and checkpoints store them, so that the result does not depend
+on which process ran a handler.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.model.compiler.cut_offs import Call
+from roamcheck.model.interface import Model
+from roamcheck.nodes.recording import recorded
+
+Observation = tuple[str, ...]  # a kind and its details; see `Observations.merge`
+
+
+class Observations:
+    """This process's observations on `model`, which is the latest one of `builder`."""
+
+    def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
+        """Only a user's network makes observations, so any other `builder` is ignored."""
+        self.model = model
+        self.builder = builder if isinstance(builder, NetworkBuilder) else None
+        self.compiler = None if self.builder is None else self.builder.compiler
+
+    def collect(self) -> list[Observation]:
+        """Return them all. Raises ModelError if the user's code has a hidden dependency."""
+        if self.builder is None or self.compiler is None:
+            return []
+        result: list[Observation] = [("event", *seen) for seen in sorted(self.compiler.events_seen)]
+        result += [("timer", *timer) for timer in self.compiler.deferred_timers.items()]
+        for name, places in self.model.exceeded_bounds.items():
+            result += [("bound", name, place) for place in sorted(places)]
+        recorder = self.builder.recorder
+        with self.builder.system.imports():
+            self.builder.guards.verify()
+            result += [("doubt", "", text) for text in self.builder.guards.warnings()]
+            if (lowering := self.builder.lowering) is not None:
+                warnings = recorded(recorder, lowering.verified_warnings)  # it may run handlers
+                result += [("warning", "", text) for text in warnings]
+                result += [("stub", path) for path in sorted(lowering.nodes.called_stubs())]
+        if recorder is not None:
+            result += [("line", key, str(line)) for key, line in sorted(recorder.lines)]
+            result += [("disturbed", *message) for message in sorted(recorder.disturbed)]
+            result += [("gaps",)] if recorder.has_gaps else []
+        if (cut_offs := self.model.cut_offs) is not None:
+            result += [("made", *call) for call in sorted(cut_offs.made)]
+            result += [("inside", *call) for call in sorted(cut_offs.inside)]
+        return result
+
+    def merge(self, observations: Iterable[Sequence[str]]) -> None:
+        """Add what `collect` has returned in another process."""
+        builder = self.builder
+        compiler = self.compiler
+        if builder is None or compiler is None:
+            return
+        recorder = builder.recorder
+        cut_offs = self.model.cut_offs
+        for observation in observations:
+            match observation:
+                case "event", node, event:
+                    compiler.events_seen.add((node, event))
+                case "timer", node, peer:
+                    compiler.deferred_timers.setdefault(node, peer)
+                case "bound", name, place:
+                    self.model.exceeded_bounds.setdefault(name, set()).add(place)
+                case "doubt", _, text:
+                    builder.guards.notes[text] = None
+                case "warning", _, text if builder.lowering:
+                    builder.lowering.nodes.findings.add_warnings([text])
+                case "stub", path if builder.lowering:
+                    for stubs in builder.lowering.nodes.stubs.values():
+                        stubs.called.add(path)
+                case "line", function, line if recorder:
+                    recorder.lines.add((function, int(line)))
+                case "disturbed", cause, sender, receiver if recorder:
+                    recorder.disturbed.add((cause, sender, receiver))
+                case ("gaps",) if recorder:
+                    recorder.has_gaps = True
+                case "made", *call if cut_offs:
+                    cut_offs.made.add(Call(*call))
+                case "inside", *call if cut_offs:
+                    cut_offs.inside.add(Call(*call))

@@ -1,0 +1,166 @@
+"""*Reactions*: the effects of steps, in terms of interned values.
+
+A reaction depends only on what its step reads. A step does not read the channels that it appends
+to, so the reaction cannot name their new values. It names a trie node instead, which maps a
+channel's old contents to its new ones. Budget costs work the same way.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from operator import xor
+from threading import Lock
+
+import numpy as np
+
+from roamcheck.checker.core.engines.compiled.predicates import BatchPredicates
+from roamcheck.model.effects import Effect, StepGroup
+from roamcheck.model.interface import Model, Slot, SlotItem, Value
+from roamcheck.native.extension import APPENDS, FAILED
+from roamcheck.nodes.values.identity import identity
+
+from .check_tables import CheckTables
+from .column import Column
+from .constraint_table import ConstraintTable
+from .lookup import LookupTrie
+from .value_table import Memos, Row, ValueTable
+
+
+class Causes(dict[int, Exception]):
+    """The first exception by step. A step can also fail on an entry that another one stored."""
+
+    def __missing__(self, step: int) -> Exception:
+        return next(iter(self.values()))
+
+
+class InternedReactions(ValueTable):
+    """The reactions of one model, and the results of their appends and budget costs.
+
+    A *reaction* is the effect of a step on one combination of inputs, in terms of value ids.
+    """
+
+    def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
+        """`wide` selects 128-bit fingerprints. `views` counts the kernels' copies of the trie."""
+        super().__init__(model, memos, wide)
+        self.lookup = LookupTrie(views)
+        # By step: the first exception that it raised.
+        self.causes = Causes()
+        self._unchanged = (0,) * self.width  # the fingerprint change of a step that writes nothing
+        # By reaction: its input channel or -1, the start and end of its rows in `change`, the same
+        # for `appended`, and the start, middle and end of its rows in `checks.triggered`.
+        self.reactions = Column(np.int32, 8)
+        self.delta = Column(np.uint64, self.width)  # by reaction: its writes' fingerprint change
+        self.change = Column(np.uint32, 2)  # a slot, and the id of its new value
+        self.appended = Column(np.uint32, 2)  # a slot, and the trie node that gives its new value
+        self._initial_reaction: int | None = None
+        self.lock = Lock()  # the expanding and committing threads both add entries
+        self.checks = CheckTables(model, memos.predicates, self.lookup, self.lock)
+        for value_id, slot in enumerate(self.slots):
+            self.checks.add_value(slot, value_id)
+        self.batch = BatchPredicates(memos.predicates, self.lock)
+        self.constraints = ConstraintTable(model.constraints, self.batch)
+        # Trie nodes that map a slot's old value to its new one: by slot and messages, and by group.
+        self._append_nodes: dict[tuple[Slot, str], int] = {}
+        self._cost_nodes: dict[Hashable, int] = {}
+        # By such a node: the function that computes the new value, and its further arguments.
+        self._updates: dict[int, tuple[Callable[..., Value], tuple[object, ...]]] = {}
+
+    def _add_value(self, slot: Slot, value: Value) -> int:
+        value_id = super()._add_value(slot, value)
+        self.checks.add_value(slot, value_id)
+        return value_id
+
+    def initial_reaction(self) -> int:
+        """Return the id of a dummy step effect that makes initial states check every invariant."""
+        if self._initial_reaction is not None:
+            return self._initial_reaction
+        self.delta.append(self._unchanged)
+        checks = self.checks.trigger_all()
+        self.constraints.add_reaction(touched=(), overwritten=())
+        # No input channel, and empty ranges of changes and appends.
+        self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, *checks))
+        return self._initial_reaction
+
+    def _add_reaction(
+        self, group: StepGroup, takes: Slot | None, old: dict[Slot, int], effect: Effect
+    ) -> int:
+        """Store the effect of a step of `group`, and return its reaction id.
+
+        `takes` is the channel that the step receives from, if any. `old` has the value id in each
+        slot that it read.
+
+        Unchanged values are omitted, except in the input channel, where they undo the receive. An
+        append to a written slot is applied here. Other appends, and the budget cost, are looked up
+        later by the slot's current value.
+        """
+        new_ids: dict[Slot, int] = {}
+        looked_up: list[tuple[Slot, int]] = []  # with the trie node that yields the new value
+        for slot, value in effect.writes:
+            new_id = self.intern(slot, value)
+            if slot == takes or new_id != old[slot]:
+                new_ids[slot] = new_id
+        for slot, messages in effect.sends:
+            if slot in new_ids:
+                append = self.model.layout.slots[slot].append
+                new_ids[slot] = self.intern(slot, append(self.values[new_ids[slot]], messages))
+            else:
+                looked_up.append((slot, self._append_node(slot, messages)))
+        if group.step.cost is not None:
+            budget_slot, spend = group.step.cost
+            if group.key not in self._cost_nodes:
+                self._cost_nodes[group.key] = self._update_node(spend)
+            looked_up.append((budget_slot, self._cost_nodes[group.key]))
+        delta = self._unchanged  # what the writes XOR into the fingerprint
+        keys = self.key.items
+        for slot, new_id in new_ids.items():
+            # The kernel accounts for the receive itself, so start from the channel's tail.
+            old_id = self.tail[old[slot]] if slot == takes else old[slot]
+            delta = tuple(map(xor, delta, map(xor, keys[old_id], keys[new_id])))
+        touched = {*new_ids, *dict(looked_up)}
+        if takes is not None:
+            touched.add(takes)
+        # The range of invariants to recheck after this step.
+        checks = self.checks.trigger(touched, new_ids)
+        changes = self.change.extend([*new_ids.items()])
+        appended = self.appended.extend(looked_up)
+        self.delta.append(delta)
+        self.constraints.add_reaction(touched, new_ids)
+        return self.reactions.append((-1 if takes is None else takes, *changes, *appended, *checks))
+
+    def _update_node(self, update: Callable[..., Value], *arguments: object) -> int:
+        """Return a new trie node that memoizes `update(old value, *arguments)`."""
+        node = self.lookup.new_node()
+        self._updates[node] = update, arguments
+        return node
+
+    def _append_node(self, slot: Slot, messages: tuple[SlotItem, ...]) -> int:
+        """Return the trie node that maps a channel's contents to those with `messages` appended."""
+        key = slot, identity(messages)
+        if key not in self._append_nodes:
+            append = self.model.layout.slots[slot].append
+            node = self._append_nodes[key] = self._update_node(append, messages)
+            for old_id, new_id in self.memos.steps.append_results.get(key, {}).items():
+                self.lookup.put(node, old_id, new_id)
+        return self._append_nodes[key]
+
+    def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
+        """Memoize the channels and the budget after a reaction of step `index` in state `row`."""
+        # The input channel, and the reaction's rows in `appended`.
+        taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
+        for slot, node in self.appended.items[lo:hi]:
+            # In the input channel, the received message is removed before the append.
+            old_id = row[slot] if slot != taken else self.tail[row[slot]]
+            if self.lookup.get(node, old_id) is None:
+                update, arguments = self._updates[node]
+                try:
+                    new_id = self.intern(slot, update(self.values[old_id], *arguments))
+                except Exception as cause:
+                    new_id = self._failed(index, cause)
+                self.lookup.put(node, old_id, new_id)
+
+    def _failed(self, index: int, cause: Exception) -> int:
+        """Remember the first exception of step `index`, and return the table code FAILED."""
+        if isinstance(cause, MemoryError):  # not an error in the model
+            raise cause
+        self.causes.setdefault(index, cause)
+        return FAILED

@@ -1,0 +1,85 @@
+"""Attach a verified symmetry to a model, and account for it in the result of a search."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.core.verdicts.verdict import SYMMETRY, Exploration
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.interface import Model, Predicate, Step
+
+from .applicability import require_applicable
+from .canonical import Symmetry
+from .handlers import SymmetricCompiler
+from .predicates import PredicateCheck
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+def symmetric_compiler(
+    lowering: Lowering | None, selected: Collection[str], *arguments: Any
+) -> NetworkCompiler:
+    """Return a verifying `NetworkCompiler(*arguments)`. Raises ModelError, SymmetryUnavailable.
+
+    `lowering` holds the frozen form of class nodes, and is None without them. `selected` names the
+    properties to check.
+    """
+    compiler = SymmetricCompiler(*arguments)
+    require_applicable(compiler, selected)
+    if lowering is None:
+        compiler.prepare(None)
+    else:
+        from .class_nodes import SnapshotRenamer  # not loaded for frozen nodes
+
+        compiler.prepare(SnapshotRenamer(lowering))
+    return compiler
+
+
+def symmetric_model(model: Model, compiler: NetworkCompiler) -> Model:
+    """Return the model with its group as a hint, and with predicates that verify themselves.
+
+    Both outlive a rebuild that only adds steps, as the engines' tables do.
+    """
+    assert isinstance(compiler, SymmetricCompiler)
+    learned = {} if model.hints.learned is None else model.hints.learned
+    if SYMMETRY not in learned:
+        group = Symmetry(compiler.groups, compiler.automorphisms.values())
+
+        def verifying(name: str, predicates: Sequence[Predicate]) -> tuple[Predicate, ...]:
+            # Any state can supply the slots that do not affect a predicate's result.
+            filler = model.initial_states[0]
+            return PredicateCheck(compiler, group, name, predicates, filler).predicates
+
+        wrapped = (replace(p, predicates=verifying(p.name, p.predicates)) for p in model.properties)
+        learned[SYMMETRY] = group, tuple(wrapped), verifying("constraint", model.constraints)
+    symmetry, properties, constraints = learned[SYMMETRY]
+    hints = replace(model.hints, symmetry=symmetry)
+    return replace(model, properties=properties, constraints=constraints, hints=hints)
+
+
+def as_reduced(exploration: Exploration, model: Model) -> Exploration:
+    """Mark a result as reduced by symmetry, and correct its list of steps that never fired.
+
+    The search visits one renaming of each state, so a step counts as fired if one that differs only
+    in symmetric names has.
+    """
+    # Longest first, so that the pattern matches "s10" rather than its prefix "s1".
+    names = sorted(model.hints.symmetry.names, key=len, reverse=True)
+    pattern = re.compile("|".join(map(re.escape, names)))
+    unfired = {*exploration.unfired}
+
+    def shape(step: Step) -> str:
+        """Describe a step without the symmetric names, so that its images look the same."""
+        if step.action == "partition":  # its groups are sorted, and may be exchanged
+            return step.action
+        # "move" is the move's position in its list, which differs between counterparts.
+        arguments = [(key, value) for key, value in step.arguments if key != "move"]
+        return pattern.sub("", str([step.action, *arguments]))
+
+    fired = {shape(step) for index, step in enumerate(model.steps) if index not in unfired}
+    remaining = tuple(i for i in exploration.unfired if shape(model.steps[i]) not in fired)
+    return replace(exploration, reductions=(SYMMETRY,), unfired=remaining)

@@ -1,0 +1,257 @@
+"""Stop and name a handler, property or move that does not return.
+
+Calls are not instrumented. A background thread samples all stacks a few times per second and looks
+for a frame of user code that was called from the model. If it finds the same frame in
+every sample for the length of the timeout, it raises an exception in that thread. It counts
+samples instead of reading a clock, so suspending the process does not cause a timeout.
+"""
+
+from __future__ import annotations
+
+import gc
+import logging
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from traceback import walk_stack
+from types import FrameType
+
+from roamcheck.nodes.errors import Interruption, ModelError, UsageError
+from roamcheck.nodes.guards.barrier import MODEL_PACKAGES, contained
+from roamcheck.nodes.progress import PROGRESS
+
+LOG = logging.getLogger("roamcheck")
+TIMEOUT_VARIABLE = "ROAMCHECK_HANDLER_TIMEOUT"
+DEFAULT_TIMEOUT = 5.0  # seconds
+SAMPLE_INTERVAL = 0.2  # seconds
+SAMPLES_BEFORE_WARNING = 10  # after a timeout that did not end the block
+SAMPLES_AFTER_PROGRESS = 5  # left out after a program has begun a step
+MAX_FRAMES_NAMED = 4
+PROGRAM_MODULE = "roamcheck.programs.program"
+# Time spent at a breakpoint or in an import does not count.
+EXEMPT_PACKAGES = frozenset({"bdb", "pydevd", "_pydevd_bundle", "debugpy", "importlib"})
+# Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and `interrupts`.
+WAKE_SIGNAL: int | None = getattr(signal, "SIGURG", None)
+
+
+class CallTimeout(Interruption):
+    """Raised inside the stuck call. It is not an `Exception`, so retry loops let it pass."""
+
+    message = ""
+
+    def __str__(self) -> str:
+        return self.message
+
+
+@dataclass(eq=False)
+class WatchedBlock:
+    """One active `timed_calls` block.
+
+    `thread` identifies the thread that runs it, and `timeout` is in seconds. `failure` is the error
+    message once a call has timed out.
+    """
+
+    thread: int
+    timeout: float
+    failure: str | None = None
+    samples_since_failure: int = 0
+
+
+class Watchdog:
+    """The sampling thread, which runs only while there is a watch."""
+
+    def __init__(self) -> None:
+        self.watches: list[WatchedBlock] = []
+        self.lock = threading.Lock()
+        self.is_running = False
+
+    def start(self) -> None:
+        """Start the sampling thread if a block is being watched and the thread is not running."""
+        with self.lock:
+            if self.watches and not self.is_running:
+                threading.Thread(target=self.run, name="roamcheck-watchdog", daemon=True).start()
+                self.is_running = True
+
+    def restart_after_fork(self) -> None:
+        """Start a new thread in a forked child, which inherits no thread but maybe a held lock."""
+        self.lock = threading.Lock()
+        self.is_running = False
+        self.start()
+
+    def run(self) -> None:
+        """Sample all stacks periodically, until no block is being watched."""
+        # The seconds for which each call of user code has run, by its outermost frame.
+        ages: dict[FrameType, float] = {}
+        steps = PROGRESS.steps
+        pause = 0  # the samples that are still to be left out
+        while True:
+            time.sleep(SAMPLE_INTERVAL)
+            with self.lock:
+                if not (watches := self.watches[:]):
+                    self.is_running = False
+                    return
+            if steps != PROGRESS.steps:
+                steps = PROGRESS.steps
+                pause = SAMPLES_AFTER_PROGRESS
+            ages = {} if pause else sample(watches, ages)
+            pause = max(0, pause - 1)
+
+
+WATCHDOG = Watchdog()
+if hasattr(os, "register_at_fork"):  # `run` forks a process for each node
+    os.register_at_fork(after_in_child=WATCHDOG.restart_after_fork)
+
+
+@contextmanager
+def watch_user_code(harmless: object = ()) -> Iterator[None]:
+    """Raise ModelError if user code within the block does harm, or does not return."""
+    # `harmless` is validated later, when the model is compiled.
+    with contained(harmless if isinstance(harmless, Iterable) else ()), timed_calls():
+        yield
+
+
+@contextmanager
+def timed_calls() -> Iterator[None]:
+    """Raise ModelError if one call of user code within the block exceeds the timeout."""
+    watch = WatchedBlock(threading.get_ident(), configured_timeout())
+    # A timeout of 0 turns the watchdog off.
+    if not watch.timeout:
+        yield
+        return
+    WATCHDOG.watches.append(watch)
+    try:
+        WATCHDOG.start()
+        with wake_handler():
+            yield
+    except CallTimeout as timeout:
+        watch.failure = str(timeout)
+    finally:
+        WATCHDOG.watches.remove(watch)
+    # Also if the user's code caught the exception: what it returned then must not be trusted.
+    if watch.failure is not None:
+        raise ModelError(watch.failure)
+
+
+def configured_timeout() -> float:
+    """Return the seconds that one call of user code may take; 0 means no limit."""
+    text = os.environ.get(TIMEOUT_VARIABLE)
+    with suppress(ValueError):
+        if (seconds := float(text or DEFAULT_TIMEOUT)) >= 0:
+            return seconds
+    raise UsageError(f"{TIMEOUT_VARIABLE} must be a number of seconds (0: no limit), got {text!r}")
+
+
+def sample(watches: list[WatchedBlock], previous: dict[FrameType, float]) -> dict[FrameType, float]:
+    """Return the age in seconds of each running user call, and interrupt those that are overdue.
+
+    A call is identified by a frame; see `identifying_frame`. `previous` is the result
+    of the last sample; a call that it lacks gets the age 0. `watches` are the active blocks that
+    have a timeout, innermost last. A warning is logged once if a block goes on long after its
+    timeout.
+    """
+    ages = {}
+    for thread, frames in user_calls().items():
+        call = identifying_frame(frames[0])
+        age = ages[call] = previous.get(call, -SAMPLE_INTERVAL) + SAMPLE_INTERVAL
+        # A worker thread has no watch of its own, and may be working for any of them.
+        owners = [watch for watch in watches if watch.thread == thread][-1:] or watches
+        if age >= owners[-1].timeout:
+            message = describe(frames, owners[-1].timeout)
+            for watch in owners:
+                watch.failure = message
+            interrupt(thread, message)
+    for watch in watches:
+        watch.samples_since_failure += watch.failure is not None
+        if watch.samples_since_failure == SAMPLES_BEFORE_WARNING:
+            LOG.warning("warning: %s", watch.failure)
+    return ages
+
+
+def identifying_frame(outermost: FrameType) -> FrameType:
+    """Return the outermost frame of user code or, in a program, the frame of its step.
+
+    The frame is kept until the next sample, and with it its variables. Those of a program's
+    coroutine must not be: when they are dropped, a finalizer may close a connection.
+    """
+    callers = (frame for frame, _ in walk_stack(outermost))
+    return next((f for f in callers if f.f_globals.get("__name__") == PROGRAM_MODULE), outermost)
+
+
+def user_calls() -> dict[int, list[FrameType]]:
+    """Return the user's frames of each thread that is inside a call from the model."""
+    was_collecting = gc.isenabled()
+    gc.disable()  # in CPython 3.11, a collection inside _current_frames() can deadlock
+    try:
+        stacks = {thread: user_frames(top) for thread, top in sys._current_frames().items()}
+    finally:
+        if was_collecting:
+            gc.enable()
+    return {thread: frames for thread, frames in stacks.items() if frames}
+
+
+def user_frames(top: FrameType) -> list[FrameType]:
+    """Return the frames of user code that the model has called, outermost first.
+
+    `top` is a thread's innermost frame. A frame counts if the nearest roamcheck frame outside it
+    belongs to one of MODEL_PACKAGES. The result is empty while such code is in a debugger or an
+    import, since that time does not count.
+    """
+    frames: list[FrameType] = []
+    is_in_model = False
+    for frame, _ in reversed([*walk_stack(top)]):
+        module = str(frame.f_globals.get("__name__"))
+        package = module.partition(".")[0]
+        if package == "roamcheck":
+            is_in_model = module.startswith(MODEL_PACKAGES)
+        elif is_in_model and package in EXEMPT_PACKAGES:
+            return []
+        elif is_in_model and package not in sys.stdlib_module_names:
+            frames.append(frame)
+    return frames
+
+
+def describe(frames: list[FrameType], timeout: float) -> str:
+    """Return the timeout message. `frames` are the user's frames, the stuck call first."""
+    names = [*dict.fromkeys(frame.f_code.co_qualname for frame in frames)][:MAX_FRAMES_NAMED]
+    callees = f" (it is in {' > '.join(names[1:])})" if names[1:] else ""
+    code = frames[0].f_code
+    return (
+        f"{code.co_filename}:{frames[0].f_lineno or code.co_firstlineno}: {names[0]} did not return"
+        f" within {timeout:g} s{callees}; remove the endless loop or blocking call, or allow more"
+        f" time with {TIMEOUT_VARIABLE}=SECONDS"
+    )
+
+
+def interrupt(thread: int, message: str) -> None:
+    """Raise CallTimeout in another thread."""
+    import ctypes  # slow to load, and rarely needed
+
+    error = type("CallTimeout", (CallTimeout,), {"message": message})  # the C API takes a class
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(error))
+    # A blocking call delays the exception. In the main thread, a signal ends that call.
+    is_main = thread == threading.main_thread().ident
+    if is_main and WAKE_SIGNAL is not None and signal.getsignal(WAKE_SIGNAL) is wake:
+        signal.pthread_kill(thread, WAKE_SIGNAL)
+
+
+def wake(number: int, frame: FrameType | None) -> None:
+    """Do nothing: entering any Python function delivers the pending exception."""
+
+
+@contextmanager
+def wake_handler() -> Iterator[None]:
+    """Handle the wake signal, unless the platform lacks it or the program uses it."""
+    is_main = threading.current_thread() is threading.main_thread()
+    if not is_main or WAKE_SIGNAL is None or signal.getsignal(WAKE_SIGNAL) is not signal.SIG_DFL:
+        yield
+        return
+    signal.signal(WAKE_SIGNAL, wake)
+    try:
+        yield
+    finally:
+        signal.signal(WAKE_SIGNAL, signal.SIG_DFL)

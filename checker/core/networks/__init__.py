@@ -1,0 +1,1 @@
+"""A user's `Network` as a `System`, which is compiled again as searches learn about it."""

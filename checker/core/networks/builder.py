@@ -1,0 +1,506 @@
+"""Compile a network, and compile it again whenever a search learns that the model was too simple.
+
+A network is first compiled optimistically: each step has one outcome, no node opens a link, the
+declared symmetry is real, and no handler raises. Most models never refute these guesses, and so
+get few steps and small states. `NetworkBuilder.with_layout` is the one loop that restarts a search
+for the others, and `learn` lists the reasons.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, field, replace
+from random import Random
+from typing import TYPE_CHECKING, Any, NoReturn
+from warnings import catch_warnings
+
+from roamcheck.checker.core.audit.lockstep import SEED, Claims, Lockstep
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.core.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
+from roamcheck.checker.core.live.networks import NetworkExecutor
+from roamcheck.checker.core.loading.libraries import library_hashes
+from roamcheck.checker.core.system.system import (
+    ExcludeFailure,
+    ModelBuilder,
+    OtherMeaning,
+    System,
+    T,
+)
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
+from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
+from roamcheck.model.compiler.cut_offs import CutOffs
+from roamcheck.model.compiler.execution import DiallingDetected
+from roamcheck.model.compiler.faults.ticks import MAY_WIDEN, Scale, scale_of
+from roamcheck.model.compiler.guards import NetworkGuards
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.compiler.properties import (
+    ambiguous_pairs,
+    compile_constraint,
+    compile_properties,
+    function_label,
+)
+from roamcheck.model.effects import BranchLimitExceeded
+from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
+from roamcheck.model.network import ALL, Network
+from roamcheck.model.step_properties import StepChecks
+from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_functions
+from roamcheck.nodes.errors import (
+    HandlerError,
+    ModelError,
+    RebuildModel,
+    RoamcheckError,
+    UsageError,
+    pass_interruption,
+)
+from roamcheck.nodes.guards.barrier import keep_finalizable
+from roamcheck.nodes.recording import Recorder, recorded
+from roamcheck.nodes.timing import NeedsPrecision
+from roamcheck.nodes.values.set_order import SkippedOrders
+from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.violation import Violation
+from roamcheck.programs.checking.survey import survey
+
+from .unreached import SearchGaps, missed_lines
+from .warnings import as_caveat, network_warnings
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import ClassNodes, Lowering
+
+RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
+
+
+class ChangeScale(RebuildModel):
+    """Search again with another unit of time."""
+
+    def __init__(self, scale: Scale) -> None:
+        super().__init__(scale)
+        self.scale = scale
+
+
+@dataclass(frozen=True, repr=False)
+class BuildableNetwork(System):
+    """The part of a `NetworkSystem` that decides which model is built from it."""
+
+    network: Network
+    # Whether states that differ only in dict order are merged; see `model/classes/merging.py`.
+    merges_dicts: bool = field(default=False, kw_only=True)
+    # Steps that raise at these places are pruned.
+    excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
+    # Why `Network.symmetric` is not used; None if it is.
+    symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
+    pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
+
+    @property
+    def scale(self) -> Scale | None:
+        """The unit in which the model counts time; None if it is not timed."""
+        return None if self.network.latency is None else scale_of(self.network, self.branch_limits)
+
+    def refuse_programs(self, feature: str, advice: str) -> None:
+        for blueprint in self.network.blueprints():
+            if blueprint.kind._is_program:
+                name = blueprint.kind.__name__
+                raise UsageError(f"{feature} cannot take a Program, such as {name}: {advice}")
+
+    def builder(self) -> NetworkBuilder:
+        if self.network.symmetric:  # a program may keep a node's name anywhere, even in its bytes
+            self.refuse_programs("symmetric=", "remove it from the Network")
+        return NetworkBuilder(self)
+
+
+class NetworkBuilder(ModelBuilder):
+    """Compiles a network, and compiles it again when a search refutes one of its assumptions.
+
+    A class node is an ordinary mutable Python object. `lowering` turns those into immutable values.
+    """
+
+    system: BuildableNetwork
+
+    def __init__(self, system: BuildableNetwork) -> None:
+        """Start with nothing compiled."""
+        self.system = system
+        self.compiler: NetworkCompiler | None = None  # of the latest model
+        self.lowering: Lowering | None = None  # its class nodes, if it has any
+        self.class_nodes: ClassNodes | None = None  # the part of it that outlives a rebuild
+        self.model: Model | None = None  # only while `with_layout` runs
+        # The memoized handler calls of immutable nodes, kept so that a rebuild repeats none.
+        self.reactions: dict[Any, Any] = {}
+        self.guards = NetworkGuards(system.network)
+        # Memoized calls are not repeated, so the record of them must outlive a rebuild too.
+        self.recorder: Recorder | None = None
+        self.handler_functions: list[HandlerFunction] = []
+
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        """Return `use(model, layout)`, where `layout` maps nodes and links to parts of the state.
+
+        If `use` raises RebuildModel, the model is compiled again and `use` is repeated. Other
+        exceptions from the user's code become a ModelError.
+        """
+        with self.system.imports(), self.without_resource_warnings():
+            if self.lowering is not None:  # the caller may have changed globals since the last use
+                self.lowering.nodes.guards.rebase()
+            if self.model is None:
+                self.guards = self.guards.renewed()
+            try:
+                while True:
+                    try:
+                        result = use(*self.build())
+                        self.verify()
+                        return result
+                    except RebuildModel as reason:
+                        self.learn(reason)
+                    except Exception:
+                        # A property may fail on a reading that will be a plain number next time.
+                        if self.lowering is None or not self.lowering.nodes.precision.needed:
+                            raise
+                        self.learn(NeedsPrecision(self.lowering.nodes.precision.needed))
+            except ModelError:
+                self.raise_all_refusals()
+                raise
+            except (RoamcheckError, MemoryError):
+                raise
+            except BaseException as error:  # in a property or a move
+                pass_interruption(error)
+                raise UserCodeError(format_error(error)) from error
+            finally:
+                self.discard_model()
+                # Free the cached results of handler calls.
+                self.reactions = {}
+                if self.class_nodes is not None:
+                    keep_finalizable(self.class_nodes.guards.shared.scan.visited)
+                if self.recorder is not None:
+                    self.recorder.stop_monitoring()
+
+    def without_resource_warnings(self) -> AbstractContextManager[object]:
+        """Silence the streams that programs leave unclosed, which any collection may find.
+
+        Each copy of a program would warn again, and fail a test that runs with `-W error`.
+        """
+        if not self.system.network.has_programs():
+            return nullcontext()
+        return catch_warnings(action="ignore", category=ResourceWarning)
+
+    def raise_all_refusals(self) -> None:
+        """If a program was refused, raise a ModelError that also lists its other obstacles."""
+        guards: Any = self.class_nodes and self.class_nodes.guards
+        if guards and guards.needs_survey():
+            raise ModelError(survey(guards, lambda: self.build()[0], self.learn)) from None
+
+    def learn(self, reason: RebuildModel) -> None:
+        """Replace the system by one whose model will not raise `reason` again.
+
+        The reasons are: a step has more outcomes than its limit, a node opens or closes a link
+        ("dialling"), the declared symmetry cannot be used, time needs another scale, a program's
+        clock must remember more, or the steps that raise at some place are to be pruned.
+        """
+        system = self.system
+        match reason:
+            case BranchLimitExceeded(args=(int(needed), str(key))):
+                # Doubling keeps the number of restarts logarithmic in the final limit.
+                limit = max(needed, 2 * system.branch_limits.get(key, 1))
+                self.system = system.with_branch_limits({key: limit})
+                if self.model and self.compiler and self.compiler.only_adds_steps(key):
+                    return  # the states stay valid, so the engines keep their tables
+            case NeedsPrecision(args=(dict(limits),)):
+                self.system = system.with_branch_limits(limits)
+            case DiallingDetected():
+                self.system = system.with_branch_limits({RELINKS: 1})
+            case ChangeScale(scale=scale):
+                self.system = system.with_branch_limits(scale.as_limits())
+            case SymmetryUnavailable():
+                self.system = replace(system, symmetry_obstacle=str(reason))
+            case ExcludeFailure(error=error):
+                places = (*system.excluded_failures, str(place_of(error)))
+                self.system = replace(system, excluded_failures=places)
+            case _:
+                raise reason
+        self.discard_model()
+
+    def build(self) -> tuple[Model, NetworkCompiler]:
+        """Return the model of the current system, compiling no more than has changed."""
+        system = self.system
+        if self.model is None or self.compiler is None:
+            self.compiler = self.new_compiler()
+            self.compiler.guards = self.guards
+            self.compiler.pairing = system.pairing
+            self.compiler.recorder = self.recorder
+            # An excluded exception prunes steps like a bound, but is reported as a violation.
+            if self.recorder and is_bounded(system.network) and not system.excluded_failures:
+                self.compiler.cut_offs = CutOffs()
+            if system.network.every_step:
+                self.compiler.step_checks = self.make_step_checks(self.compiler)
+            model = compile_model(self.compiler, system.name, system.excluded_failures)
+            model = restricted(model, system.selected)
+            # The engines keep their memo tables in `learned`, for the next search of this model.
+            self.model = replace(model, hints=replace(model.hints, learned={}))
+        # Steps were found to have more outcomes, which adds steps but changes no state.
+        elif self.compiler.branch_limits != system.branch_limits:
+            self.model = self.compiler.with_more_steps(self.model, system.branch_limits)
+        return self.model, self.compiler
+
+    def discard_model(self) -> None:
+        """Free the engines' tables, since the model itself may live on in a result."""
+        if self.model is not None and self.model.hints.learned is not None:
+            self.model.hints.learned.clear()
+        if self.compiler is not None:
+            self.compiler.effect_cache.clear()
+        self.model = None
+
+    def new_compiler(self) -> NetworkCompiler:
+        """Return a compiler for the current system. It reuses earlier handler calls.
+
+        Blueprints describe class nodes, which are mutable objects. A network that has some is first
+        rewritten by `Lowering` into one of immutable nodes. `has_dialling` says that nodes open or
+        close links.
+        """
+        system = self.system
+        limits = system.branch_limits
+        has_dialling = RELINKS in limits
+        if not system.network.blueprints():
+            compiler = self.make_compiler(system.network, limits, has_dialling)
+            compiler.reactions = self.reactions
+            return compiler
+        from roamcheck.model.classes.lowering import ClassNodes, Lowering  # slow to import
+
+        if self.class_nodes is None:
+            self.class_nodes = ClassNodes(system.network, system.merges_dicts)
+        self.lowering = Lowering(self.class_nodes, limits, system.excluded_failures)
+        return self.make_compiler(self.lowering.network, limits, has_dialling, self.lowering.views)
+
+    def make_compiler(self, *arguments: Any) -> NetworkCompiler:
+        """Return `NetworkCompiler(*arguments)`, or its variant for symmetry reduction."""
+        if not self.uses_symmetry:
+            return NetworkCompiler(*arguments)
+        from roamcheck.checker.core.engines.symmetry.reduction import symmetric_compiler
+
+        return symmetric_compiler(self.lowering, self.system.selected, *arguments)
+
+    def make_step_checks(self, compiler: NetworkCompiler) -> StepChecks:
+        """Return the compiled `every_step`, which verifies the symmetry if that is used."""
+        checks = StepChecks(compiler, self.system.selected)
+        if self.uses_symmetry:
+            from roamcheck.checker.core.engines.symmetry.predicates import StepPropertyCheck
+
+            checks.verify = StepPropertyCheck(checks).verify
+        return checks
+
+    def verify(self) -> None:
+        """Finish the deferred checks of the user's code. Raises ModelError or RebuildModel."""
+        if self.lowering is None:
+            self.guards.verify()
+        else:
+            recorded(self.recorder, self.lowering.verify)  # it may run handlers
+            self.guards.verify(self.lowering.nodes.guards)
+
+    def merge_dict_orders(self, merges: bool) -> None:
+        """Choose whether states of class nodes that differ only in dict order count as one."""
+        if self.system.network.blueprints():
+            # A system that came with a trace has the limits and exclusions of another search.
+            self.system = replace(
+                self.system, merges_dicts=merges, excluded_failures=(), branch_limits={}
+            )
+
+    def allow_widening(self) -> None:
+        network = self.system.network
+        # A program reads its clock, so the ticks must be real.
+        if network.latency is not None and not network.has_programs():
+            self.system = self.system.with_branch_limits({MAY_WIDEN: 1})
+
+    def record_reach(self) -> None:
+        initial = self.system.network.initial_nodes()
+        with self.system.imports():
+            self.handler_functions = handler_functions(
+                node for nodes in initial for node in nodes.values()
+            )
+        self.recorder = Recorder(self.handler_functions)
+
+    def allow_symmetry(self, obstacle: str | None) -> None:
+        """Use the declared symmetry, unless `obstacle` says why the search cannot."""
+        self.system = replace(self.system, symmetry_obstacle=obstacle)
+
+    @property
+    def uses_symmetry(self) -> bool:
+        return bool(self.system.network.symmetric) and not self.system.symmetry_obstacle
+
+    def symmetric_model(self, model: Model) -> Model | None:
+        """Return the model prepared for symmetry reduction, or None if that is not used."""
+        if not self.uses_symmetry or self.compiler is None:
+            return None
+        from roamcheck.checker.core.engines.symmetry.reduction import symmetric_model
+
+        return symmetric_model(model, self.compiler)
+
+    def can_exclude(self, error: BaseException) -> bool:
+        """Return whether `error` has a known source location whose steps are not pruned yet."""
+        return place_of(error) not in (None, *self.system.excluded_failures)
+
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        yield from self.system.symmetry_notes()
+        yield from map(as_caveat, self.guards.warnings())
+        yield from network_warnings(model, exploration, self.compiler, self.lowering)
+
+    def doubts(self) -> Iterator[str]:
+        self.verify()
+        class_guards = [] if self.lowering is None else [self.lowering.nodes.guards]
+        for guards in (*class_guards, *self.guards.in_use()):
+            yield from map(as_caveat, guards.doubts())
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        for name, old, new in ambiguous_pairs(self.compiler) if self.compiler else ():
+            yield OtherMeaning(
+                name,
+                system=replace(self.system, pairing=Pairing.SAME, selected=(name,)),
+                condition=f"{old!r} and {new!r} were one node instead of two",
+                advice="to mean one, use one name; to mean two, give the response both",
+            )
+
+    def has_skipped_orders(self) -> bool:
+        warnings = [*self.guards.warnings()]
+        if self.compiler is not None:
+            warnings += self.compiler.handler_warnings()
+        if self.lowering is not None:
+            warnings += self.lowering.own_warnings()
+        return any(isinstance(warning, SkippedOrders) for warning in warnings)
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        if self.recorder is None or self.compiler is None:
+            return
+        self.verify()
+        symmetric = self.system.network.symmetric if self.uses_symmetry else ()
+        gaps = SearchGaps(self.compiler, model, exploration, symmetric)
+        yield from gaps.handlers()
+        yield from gaps.faults()
+        yield from missed_lines(self.handler_functions, self.recorder)
+
+    def executor(self, rng: Random) -> NetworkExecutor:
+        """Return an executor on live objects, whose states have the slots of the latest model."""
+        lowering = self.lowering
+        trusts_properties = lowering is None or lowering.views.shares_copies
+        return self.make_executor(NetworkExecutor, rng, trusts_properties)
+
+    def make_executor(self, kind: Callable[..., T], rng: Random, trusts_properties: bool) -> T:
+        assert self.compiler is not None
+        lowering = self.lowering
+        executor = kind(
+            self.system.network,
+            rng,
+            branch_limits=self.compiler.branch_limits,
+            has_dialling=self.compiler.policy.has_dialling,
+            classes=None if lowering is None else lowering.nodes,
+            trusts_properties=trusts_properties,
+        )
+        assert isinstance(executor, NetworkExecutor)
+        # A run on live objects may be the only one that drops a dial.
+        executor.layout.dials_dropped_here = self.compiler.dials_dropped_here
+        return executor
+
+    def lockstep(
+        self, model: Model, search: MemoizedSearch | None, claims: Claims
+    ) -> Lockstep | None:
+        if self.compiler is None:  # the model was given, not compiled
+            return super().lockstep(model, search, claims)
+        # New tables are still filled from the search's frozen nodes and memoized handler calls.
+        tables = MemoTables(model) if search is None else search
+        memos = PredicateMemos(tables.values) if search is None else search.predicates
+        kind: Callable[..., Lockstep] = NetworkLockstep
+        if self.system.network.has_programs():
+            from roamcheck.programs.checking.lockstep import ProgramLockstep  # imports asyncio
+
+            kind = ProgramLockstep
+        return kind(self.executor(Random(SEED)), tables, memos, claims, self.compiler)
+
+    def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the class nodes use, by name."""
+        if self.lowering is None:
+            return {}
+        return library_hashes(self.lowering.nodes.findings.packages)
+
+
+def is_bounded(network: Network) -> bool:
+    return network.constraint is not None or network.capacity != ALL
+
+
+def place_of(error: BaseException) -> str | None:
+    """Return where a class node's handler raised. Other failures cannot be told apart."""
+    return getattr(error, "place", None) if isinstance(error, HandlerError) else None
+
+
+def restricted(model: Model, selected: Sequence[str]) -> Model:
+    """Return the model with the selected properties only; with all if none is selected."""
+    known = [prop.name for prop in model.properties]
+    for name in selected:
+        if name not in (*known, NO_EXCEPTION):
+            choices = ", ".join(known or [NO_EXCEPTION])
+            raise UsageError(f"unknown property {name!r}; choose from {choices}")
+    names = {*(selected or known), NO_EXCEPTION}
+    kept = (prop for prop in model.properties if prop.name in names)
+    return replace(model, properties=tuple(kept))
+
+
+def compile_bounds(compiler: NetworkCompiler, excluded_failures: Sequence[str]) -> StateConstraints:
+    """Return the constraints beyond which states are not explored.
+
+    They come from the network's faults and its `constraint` function. If `excluded_failures` lists
+    source locations of exceptions, a state in which a node has raised there is out of bounds too.
+    """
+
+    def has_not_failed(values: tuple[Any, ...]) -> Violation | None:
+        # The predicate reads one slot, that of a node. A `Snapshot` is a frozen class node.
+        node = values[0].node
+        return OUTSIDE_CONSTRAINT if isinstance(node, Snapshot) and node.has_failed else None
+
+    bounds = StateConstraints()
+    if excluded_failures:
+        slots = range(len(compiler.nodes))
+        bounds.add(NO_EXCEPTION, [Predicate((slot,), has_not_failed) for slot in slots])
+    for fault in compiler.faults:
+        fault.add_bounds(bounds)
+    if constraint := compile_constraint(compiler):
+        bounds.add(f"constraint={function_label(compiler.net.constraint)}", constraint)
+    return bounds
+
+
+def compile_model(
+    compiler: NetworkCompiler, name: str, excluded_failures: Sequence[str] = ()
+) -> Model:
+    """Return the network's transition system with its properties. Raises ModelError.
+
+    `excluded_failures` are source locations of exceptions; the search does not go past those.
+    """
+    properties = tuple(compile_properties(compiler))
+    bounds = compile_bounds(compiler, excluded_failures)
+    try:
+        model = compiler.model(name)
+        checks = compiler.step_checks
+        return replace(
+            model,
+            layout=model.layout if checks is None else checks.watching(model.layout),
+            properties=properties,
+            constraints=tuple(bounds.predicates),
+            describe_bounds=bounds.describe,
+            exceeded_bounds=bounds.exceeded,
+            cut_offs=compiler.cut_offs,
+        )
+    except HandlerError as error:
+        failure = error
+
+    # A `start` handler raised, so there is no initial state. A model whose only step raises the
+    # same error lets every command report it like any other exception.
+    def start(at: StepContext) -> NoReturn:
+        raise failure
+
+    before_start = next(compiler.states_before_start())
+    return Model(
+        name,
+        Layout(compiler.slot_specs),
+        (tuple(before_start[slot] for slot in compiler.names),),
+        (Step("start", (), StepKind.PROTOCOL, start),),
+        tuple(replace(prop, predicates=()) for prop in properties),
+    )

@@ -1,0 +1,423 @@
+"""`NetworkSystem`: a user-defined `Network`, compiled to a transition system on demand."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, Self
+
+from roamcheck.checker.core.loading.projects import Project
+from roamcheck.checker.core.loading.watchdog import watch_user_code
+from roamcheck.checker.core.presenter.presenter import NodePresenter
+from roamcheck.checker.core.storage.files import FileError
+from roamcheck.checker.core.system.system import Deployment, json_digest
+from roamcheck.checker.core.traces import network_format
+from roamcheck.checker.core.traces.trace import Trace, TraceFiles
+from roamcheck.checker.core.verdicts.failures import format_error
+from roamcheck.model import formats
+from roamcheck.model.compiler.budget import FaultBudget, key_label
+from roamcheck.model.compiler.faults.registry import fault_model
+from roamcheck.model.compiler.faults.ticks import without_widening
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.properties import declared_properties, lambda_location
+from roamcheck.model.compiler.validation import validate_keywords
+from roamcheck.model.interface import Model, PropertyKind
+from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
+from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
+from roamcheck.nodes.timing import clock_limits
+from roamcheck.nodes.values.snapshot import Snapshot
+
+from .alternatives import alternative_keywords
+from .assumptions import assumed
+from .builder import RELINKS, BuildableNetwork
+
+if TYPE_CHECKING:
+    from roamcheck.model.runtime.log import NodeConfig
+    from roamcheck.programs.checking.facts import ProgramFacts
+
+LOG_MANIFEST = "network.json"
+UNNAMED = "network"
+ASSUMPTIONS = ("order", "losses", "duplicates", "early")
+# These are listed only where they differ from their defaults, so that stored digests stay valid.
+FAULT_OPTIONS = (
+    "transport",
+    "crashes",
+    "partitions",
+    "disconnects",
+    "capacity",
+    "latency",
+    "connections",
+)
+
+
+@dataclass(frozen=True, repr=False)
+class NetworkSystem(BuildableNetwork):
+    """A user's `Network` with the name, parameters and files that it was loaded from."""
+
+    factory_name: str = UNNAMED
+    params: Mapping[str, str] = field(default_factory=dict)  # as `--set` takes them
+    project: Project | None = None  # None: the network was passed as an object
+    overrides_losses: bool = False
+    import_context: Project | None = None  # for the lazy imports of an object on a Spark executor
+
+    default_max_states: ClassVar[int] = 5_000_000  # a network's state space may be infinite
+
+    @property
+    def name(self) -> str:
+        return self.factory_name
+
+    @property
+    def world(self) -> str:
+        return self.network.world
+
+    def assumptions(self) -> dict[str, Any]:
+        return {name: json_setting(name, getattr(self.network, name)) for name in ASSUMPTIONS}
+
+    def fault_options(self) -> dict[str, Any]:
+        """Return the network's fault keywords that differ from their defaults, as JSON."""
+        values = {name: getattr(self.network, name) for name in FAULT_OPTIONS}
+        return {k: json_setting(k, v) for k, v in values.items() if v != getattr(Network, k)}
+
+    def fault_model(self) -> list[str]:
+        """Return a phrase for the assumptions about channels, then the phrases for other faults."""
+        validate_keywords(self.network)
+        return [listed(self.assumptions()), *fault_model(self.network, self.branch_limits)]
+
+    def fault_model_lines(self) -> list[str]:
+        validate_keywords(self.network)
+        return [f"assumes: {'; '.join(assumed(self.network, self.branch_limits))}"]
+
+    def unchecked_assumptions(self) -> dict[str, list[str]]:
+        """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
+        kinds = {blueprint.kind for blueprint in self.network.blueprints()}
+        declared: dict[str, list[Any]] = {
+            "stubs": [own_stubs(kind) for kind in kinds],
+            "ignore": [kind.ignore for kind in kinds],
+            "harmless": [self.network.harmless],
+        }
+        names = {
+            key: {str(name) for group in groups if isinstance(group, Iterable) for name in group}
+            for key, groups in declared.items()
+        }
+        return {key: sorted(values) for key, values in names.items() if values}
+
+    def settings(self) -> dict[str, Any]:
+        return {
+            "network": self.name,
+            "set": dict(self.params),
+            "world": self.world,
+            "assumptions": self.assumptions() | self.fault_options() | self.unchecked_assumptions(),
+        }
+
+    def sources(self) -> Mapping[str, str] | None:
+        return None if self.project is None else self.project.sources
+
+    def source_files(self) -> list[str]:
+        """Return the paths of the user's files that the model imports; none without a file."""
+        if self.project is None:
+            return []
+        files = [*self.project.find_sources().values(), *self.project.imported_files().values()]
+        return sorted({*map(str, files)})
+
+    def heading(self) -> list[str]:
+        call = f"{self.name}({listed(self.params)})" if self.params else self.name
+        unchecked = [
+            f"unchecked assumption, {key}: {', '.join(names)}"
+            for key, names in self.unchecked_assumptions().items()
+        ]
+        programs = () if (facts := self.program_facts()) is None else facts.lines()
+        return [call, *self.fault_model_lines(), *programs, *unchecked]
+
+    def describe(self) -> dict[str, Any]:
+        facts = self.program_facts()
+        return super().describe() | ({} if facts is None else json_value(facts.to_json()))
+
+    def program_facts(self) -> ProgramFacts | None:
+        if not self.network.has_programs():
+            return None
+        from roamcheck.programs.checking.facts import ProgramFacts  # it imports asyncio
+
+        with self.imports():
+            return ProgramFacts(self.network)
+
+    def symmetry_notes(self) -> list[str]:
+        if not self.network.symmetric or not self.symmetry_obstacle:
+            return []
+        return [f"symmetry reduction was not applied: {self.symmetry_obstacle}"]
+
+    def stored_name(self, name: str) -> str:
+        """Map "terminates" to the name that stored files have for it, unless a property has it."""
+        if name != TERMINATES or not self.network.terminates:
+            return name
+        validate_keywords(self.network)
+        kinds = {key: kind for key, (kind, _) in declared_properties(self.network)}
+        if name in kinds:
+            return name
+        return next(key for key, kind in kinds.items() if kind is PropertyKind.TERMINATION)
+
+    def label(self, name: str) -> str:
+        if name != TERMINATES and name == self.stored_name(TERMINATES):
+            return TERMINATES
+        location = lambda_location(self.network, name)
+        return f"{name} at {location}" if location else super().label(name)
+
+    # ---- derived systems -------------------------------------------------------------------------
+
+    def select(self, properties: Sequence[str]) -> Self:
+        """Return the system restricted to `properties`, without limits learned by past searches."""
+        selected = tuple(map(self.stored_name, properties))
+        return replace(self, selected=selected, branch_limits={}) if selected else self
+
+    def assuming(self, **assumptions: Any) -> Self:
+        """Return the system with these `Network` keywords replaced."""
+        return replace(
+            self,
+            network=replace(self.network, **assumptions),
+            overrides_losses=self.overrides_losses or "losses" in assumptions,
+            branch_limits={},  # they were learned under the old assumptions
+        )
+
+    def without_capacity(self) -> Self:
+        """Return the system with unbounded channels and exact durations."""
+        if self.network.capacity == ALL:
+            return replace(self, branch_limits=without_widening(self.branch_limits))
+        validate_keywords(self.network)
+        return self.assuming(capacity=ALL)
+
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        if self.network.transport == "tcp":
+            raise UsageError('probability cannot take transport="tcp": TCP loses no single message')
+        return self.assuming(losses=AT_RANDOM if keys is None else dict.fromkeys(keys, AT_RANDOM))
+
+    def on_sockets(self) -> Self:
+        advice = "it runs by itself and writes no log; use `check` or `search`"
+        self.refuse_programs("`run`, `serve` or `validate`", advice)
+        return self.without_capacity().assuming(world="real")
+
+    # ---- roles -----------------------------------------------------------------------------------
+
+    @contextmanager
+    def imports(self) -> Iterator[None]:
+        """Make the model's own modules importable, and keep its code from hanging or doing harm."""
+        project = self.project or self.import_context
+        modules = nullcontext() if project is None else project.imports()
+        with modules, watch_user_code(self.network.harmless):
+            yield
+
+    @property
+    def presenter(self) -> NodePresenter:
+        return NodePresenter(self.network.describe, self.imports, network=self.network)
+
+    @property
+    def trace_files(self) -> TraceFiles:
+        """How this system's traces and its Hypothesis example database are named and encoded."""
+        # Hypothesis deletes examples that pass, so other models and settings must not see them.
+        module = None if self.project is None else self.project.module_name
+        suffix = json_digest([module, self.settings(), self.selected])[:8]
+        return TraceFiles(
+            stem=self.name,
+            database_name=f"{self.name}.{suffix}",
+            required_target=self.file or "FILE.py",
+            encode=partial(encode_trace, self),
+        )
+
+    @property
+    def deployment(self) -> NetworkDeployment:
+        return NetworkDeployment(self)
+
+
+def encode_trace(system: NetworkSystem, trace: Trace) -> str:
+    """Return a trace file, with all that `loader.load_recording` needs to build the same steps."""
+    inputs: dict[str, Any] = {
+        "network": system.name,
+        "set": dict(system.params),
+        "world": system.world,
+        "losses": None,
+        **(stored_losses(system.network.losses) if system.overrides_losses else {}),
+        # A hash of the model file's path.
+        "origin": None if system.project is None else json_digest(system.project.origin)[:16],
+        # How duplicate messages are modelled, which changes the model's steps.
+        "explicit_duplicates": not any(
+            step.needs_effect and step.action == "deliver" for step in trace.model.steps
+        ),
+        "model_digest": system.digest(),
+    }
+    # Only class nodes (mutable Python objects) have blueprints.
+    if system.network.blueprints():
+        inputs["hash_seed"] = os.environ.get("PYTHONHASHSEED", "random")
+    if (tick := model_tick(trace.model)) is not None:
+        inputs["tick_microseconds"] = tick
+    if system.scale is not None and system.scale.is_widened:
+        inputs["horizon_ticks"] = system.scale.horizon
+    # What the clocks of programs remember.
+    if clocks := clock_limits(system.branch_limits):
+        inputs["clocks"] = dict(sorted(clocks.items()))
+    # The source locations of the exceptions whose steps the search pruned.
+    if system.excluded_failures:
+        inputs["excluded_failures"] = system.excluded_failures
+    # States that differ only in dict order were merged, except for these node classes.
+    if system.merges_dicts:
+        inputs["keeps_dict_order"] = sorted(kept_orders(trace))
+    return network_format.dumps(trace, inputs)
+
+
+@dataclass(frozen=True)
+class NetworkDeployment(Deployment):
+    """What the commands that run a Python network on sockets need to know about it."""
+
+    system: NetworkSystem
+
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return what each node's process needs, by name. Monitors get no process.
+
+        Raises UsageError for a `mutant` (a planted bug, which only scenarios have), and for
+        `synchronous` links, which deliver within the sending step.
+        """
+        from roamcheck.model.runtime.live import SocketLayout
+        from roamcheck.model.runtime.log import NodeConfig, log_codec
+
+        network = self.system.network
+        if mutant is not None:
+            raise UsageError("--mutant applies only to TOML scenarios; edit your model instead")
+        if [*network.synchronous]:
+            raise UsageError(
+                "synchronous links cannot run over sockets; remove them, or use `check`"
+            )
+
+        def configure(layout: NodeLayout) -> dict[str, NodeConfig]:
+            """Give all nodes but the monitors one configuration, with the initial states."""
+            assert isinstance(layout, NetworkCompiler)
+            states = [
+                dict(zip(layout.names, state, strict=True)) for state in layout.initial_states()
+            ]
+            config = NodeConfig(layout, states, log_codec(layout), format_error=format_error)
+            return {node: config for node in layout.nodes if node not in layout.monitors}
+
+        # Without blueprints, all nodes are immutable values and none is a mutable object.
+        if not network.blueprints():
+            # The model is built only so that its mistakes are reported as by `check`.
+            system = self.system.with_branch_limits({RELINKS: 1})
+            return system.with_model(lambda _: configure(SocketLayout(network, has_dialling=True)))
+        from roamcheck.model.classes.running import live_layout
+
+        with self.system.imports():
+            try:
+                return configure(live_layout(network))
+            except HandlerError as error:  # in the `start` of a frozen node
+                raise ModelError(format_error(error)) from error
+
+    @property
+    def tolerates_loss(self) -> bool:
+        return bool(FaultBudget(self.system.network, "losses"))
+
+    def allowing_losses(self, count: int) -> NetworkSystem:
+        system = self.system
+        losses = system.network.losses
+        if not isinstance(losses, Mapping):
+            return system.assuming(losses=count) if count > losses else system
+        # A run does not count its losses by link, so each lossy one may have had them all.
+        raised = {key: limit and max(limit, count) for key, limit in losses.items()}
+        return system if raised == losses else system.assuming(losses=raised)
+
+    def log_manifest(self) -> tuple[str, str]:
+        """Return the name and text of the file that identifies the model in a log folder."""
+        system = self.system
+        data: dict[str, object] = {
+            "format": formats.NETWORK,
+            "network": system.name,
+            "set": dict(system.params),
+        }
+        if system.network.losses != ALL:
+            data |= stored_losses(system.network.losses)
+        return LOG_MANIFEST, json.dumps(data) + "\n"
+
+    def alternatives(self) -> Iterator[tuple[str, NetworkSystem]]:
+        """Yield variants of the system under other assumptions, each after a text of the change."""
+        for keywords in alternative_keywords(self.system.network):
+            changes = (f"{name} = {json_setting(name, value)}" for name, value in keywords.items())
+            yield " and ".join(changes), self.system.assuming(**keywords)
+
+
+def own_stubs(kind: Any) -> Any:
+    """Return a class's `stubs`, without those that every program has."""
+    if not kind._is_program or not isinstance(kind.stubs, Mapping):
+        return kind.stubs
+    from roamcheck.programs.program import Program
+
+    return [path for path, stub in kind.stubs.items() if Program.stubs.get(path) is not stub]
+
+
+def listed(values: Mapping[str, Any]) -> str:
+    return ", ".join(f"{name}={value}" for name, value in values.items())
+
+
+def kept_orders(trace: Trace) -> set[str]:
+    """Return the names of the node classes whose dict order is part of the trace's states."""
+    # `vectors[0]` is the initial state. A `Snapshot` in it is a frozen class node.
+    nodes = (getattr(value, "node", None) for value in trace.vectors[0])
+    return {n.kind.__name__ for n in nodes if isinstance(n, Snapshot) and not n.is_merged}
+
+
+def stored_losses(losses: float | Mapping[Any, float]) -> dict[str, object]:
+    """Return the entry for a loss budget in a trace's header or a log manifest."""
+    if isinstance(losses, Mapping):
+        return {"keyed_losses": json_value([*losses.items()])}
+    return {"losses": json_value(losses)}
+
+
+def read_keyed_losses(path: object, data: Mapping[str, Any]) -> dict[Any, float] | None:
+    """Return the mapping that `stored_losses` wrote, if it wrote one. Raises FileError."""
+    if (entries := data.get("keyed_losses")) is None:
+        return None
+    losses: dict[Any, float] = {}
+    for entry in entries if isinstance(entries, list) else [None]:
+        match entry:
+            case [str() | [str(), str()] as key, int() | "ALL" as count]:
+                losses[key if isinstance(key, str) else (*key,)] = ALL if count == "ALL" else count
+            case _:
+                raise FileError(f'{path}: keyed_losses must be a list such as [[["a", "b"], 1]]')
+    return losses
+
+
+def with_logged_losses(system: NetworkSystem, logged: float | Mapping[Any, float]) -> NetworkSystem:
+    """Return the system with a loss budget that also allows what a run's manifest records."""
+    own = system.network.losses
+    if isinstance(own, Mapping) and isinstance(logged, Mapping):
+        if own.keys() == logged.keys():
+            logged = {key: max(limit, logged[key]) for key, limit in own.items()}
+    elif isinstance(own, Mapping):
+        logged = logged or own
+    elif isinstance(logged, Mapping):
+        logged = max(own, sum(logged.values())) if own else logged
+    else:
+        logged = max(own, logged)
+    return system if logged == own else system.assuming(losses=logged)
+
+
+def json_setting(name: str, value: object) -> object:
+    """Return the value of a `Network` keyword as JSON data."""
+    if isinstance(value, Mapping):
+        value = {key_label(name, key): count for key, count in value.items()}
+    return json_value(value)
+
+
+def json_value(value: object) -> Any:
+    """Return a setting as JSON data. The unlimited budget ALL becomes the string "ALL"."""
+    if isinstance(value, Mapping):
+        return {str(key): json_value(part) for key, part in value.items()}
+    if isinstance(value, tuple | list):
+        return [*map(json_value, value)]
+    if not isinstance(value, str | int | float | None):
+        return str(value)
+    return "ALL" if value == ALL else value
+
+
+def model_of(network: Network, name: str = UNNAMED) -> Model:
+    """Return the transition system of a network whose steps never branch."""
+    return NetworkSystem(network, name).with_model(lambda model: model)

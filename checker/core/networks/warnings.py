@@ -1,0 +1,161 @@
+"""The reasons why a network's verdicts may mean less than they seem to."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.liveness.properties import LIVENESS
+from roamcheck.checker.core.support.text import plural
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals, DroppedDial
+from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, path_of
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT
+from roamcheck.model.compiler.properties import (
+    misplaced_step_properties,
+    partially_applied_properties,
+    unseen_inputs,
+)
+from roamcheck.model.compiler.validation import combination_errors
+from roamcheck.model.history import is_history
+from roamcheck.model.interface import Model, StepKind
+from roamcheck.model.network import Network
+from roamcheck.nodes.guards.trial import Doubt
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+def network_warnings(
+    model: Model | None,
+    exploration: Exploration | None,
+    compiler: NetworkCompiler | None,
+    lowering: Lowering | None,
+) -> Iterator[str]:
+    """Yield the warnings for a search, given the compiler and class nodes that it used.
+
+    `exploration` is the outcome of an exhaustive search. `lowering` holds the nodes that are
+    mutable Python objects. Each argument is None if there is no such thing.
+    """
+    for prop in () if model is None else model.properties:
+        if prop.vacuity_note and not prop.predicates:
+            yield f"{prop.name} was never evaluated: {prop.vacuity_note}"
+    verdicts = {} if exploration is None else exploration.verdicts
+    holding = {name for name, verdict in verdicts.items() if isinstance(verdict, Holds)}
+    if model is not None and exploration is not None and exploration.complete:
+        yield from coverage_warnings(model, exploration)
+    if compiler is not None:
+        yield from map(Caveat, compiler.handler_warnings())
+        if dropped := compiler.dropped_dials():
+            yield DroppedDial(dropped_dial_warning(dropped, compiler.net))
+        for name, scope in misplaced_step_properties(compiler):
+            if name in verdicts and path_of(verdicts[name]):
+                yield f"{name} was {scope}"
+    if lowering is not None:
+        yield from lowering.cost_notes()
+        # These warn of missed violations, which is moot if every property has a trace.
+        if not verdicts or not all(map(path_of, verdicts.values())):
+            yield from map(as_caveat, lowering.warnings())
+        else:
+            yield from map(as_caveat, lowering.nodes.guards.doubts())
+        if holding and exploration is not None and exploration.complete:
+            yield from idle_stubs(lowering)
+    if compiler is not None and holding:
+        for name, scope in partially_applied_properties(compiler):
+            if name in holding:
+                yield Caveat(f"{name} was {scope}: a parameter named after a node is that node")
+        for name, scope in unseen_inputs(compiler):
+            if name in holding:
+                yield Caveat(f"{name} was {scope}")
+        if model is not None:
+            yield from idle_histories(model, compiler, holding)
+        if any(event == WAITING_RECONNECT for _, event in compiler.events_seen):
+            yield Caveat(reconnect_warning(compiler.net))
+        # One example is enough.
+        for node, peer in islice(compiler.deferred_timers.items(), 1):
+            yield Caveat(
+                f"the timer of {node} for {peer} fired only while no message was in flight"
+                " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
+                " explicit Network(early_timeouts=0) silences this warning"
+            )
+
+
+def as_caveat(warning: str) -> Caveat:
+    return CaveatForGoals(warning) if isinstance(warning, Doubt) else Caveat(warning)
+
+
+def idle_stubs(lowering: Lowering) -> Iterator[Caveat]:
+    """A misnamed stub leaves the real function in place, so its outcomes were never tried."""
+    declared = {path for kind in lowering.nodes.stubs for path in kind.stubs}
+    for path in sorted(declared - lowering.nodes.called_stubs()):
+        yield Caveat(
+            f"the stub {path!r} had no effect, as no step called it; name the function as its"
+            " caller finds it, or remove the stub"
+        )
+
+
+def dropped_dial_warning(dropped: Sequence[Channel], net: Network) -> str:
+    """Name the first of the (node, peer) whose dials had no effect, and the way to allow them."""
+    (node, peer), *others = dropped
+    more = f" (and of {plural(len(others), 'other pair')})" if others else ""
+    limit = int(net.connections)
+    held = "a connection" if limit == 1 else f"{limit} connections"
+    return (
+        f"a dial of {node} to {peer}{more} was dropped, because {node} already had or awaited"
+        f" {held}; if it should open another, use Network(connections={limit + 1})"
+    )
+
+
+def reconnect_warning(net: Network) -> str:
+    """Advise tcp only if the network's other options allow it."""
+    gap = "overlapping reconnects were not explored"
+    if any(combination_errors(replace(net, transport="tcp"))):
+        return f"{gap}: a link came up again only after both ends had detected that it was down"
+    return f'{gap}; use transport="tcp"'
+
+
+def idle_histories(model: Model, compiler: NetworkCompiler, holding: set[str]) -> Iterator[Caveat]:
+    """Yield a warning for each property that holds for a `History` in which no call returns."""
+    for name, node in compiler.nodes.items():
+        if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
+            continue
+        missing = "Return" if (name, "noted") in compiler.events_seen else "Call"
+        for prop in model.properties:
+            reads = (p.reads for p in prop.predicates if not p.reads_lazily)
+            if prop.name in holding and any(compiler.slot[name] in slots for slots in reads):
+                yield Caveat(
+                    f"{prop.name} holds vacuously: {name} saw no {missing}; in the clients, use"
+                    f" self.note({name!r}, {missing}(self.name, ...))"
+                )
+
+
+def coverage_warnings(model: Model, exploration: Exploration) -> Iterator[str]:
+    """Yield the moves that never happen, and the properties that hold vacuously or only in part.
+
+    A move is a step of the environment, or an optional action. `exploration` must be complete.
+    """
+    unfired = set(exploration.unfired)
+    for index, step in enumerate(model.steps):
+        arguments = dict(step.arguments)
+        if (
+            index in unfired
+            and step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
+            # "way" marks a further outcome of a step, and "budget" a fault that is injected.
+            and not {"way", "budget"} & arguments.keys()
+            # Nodes of one class often differ in whether they ever have an action.
+            and not (step.action == "act" and exploration.steps_by_action["act"])
+        ):
+            call = ", ".join(f"{name}={value}" for name, value in arguments.items())
+            yield Caveat(f"the move {step.action}({call}) never happens: it is enabled in no state")
+    for prop in model.properties:
+        verdict = exploration.verdicts[prop.name]
+        if isinstance(verdict, Holds) and verdict.but is not None:
+            yield f"{prop.name} holds vacuously: {verdict.but}"
+        if isinstance(verdict, Holds) and exploration.bounded and prop.kind in LIVENESS:
+            bounds = model.describe_bounds()
+            excluded = "raise an exception" if bounds == NO_EXCEPTION else f"leave {bounds}"
+            yield f"{prop.name}: executions that {excluded} were not checked"

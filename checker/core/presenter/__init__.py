@@ -1,0 +1,1 @@
+"""How a network's trace reads, as text and in the formats of other tools."""

@@ -1,0 +1,104 @@
+"""Name what each call of `choose` returned in a trace, and among which options."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.core.wording.paths import excerpt
+from roamcheck.checker.core.wording.readable import ReadablePrinter
+from roamcheck.model.classes.calls import NodeFailure
+from roamcheck.model.classes.choices import Choice, choices_before_failure, choices_between
+from roamcheck.model.classes.merging import MergedSnapshot
+from roamcheck.model.compiler.channels import payload
+from roamcheck.nodes.class_node import has_handler
+from roamcheck.nodes.outcomes import HandlerCall
+
+MAX_OPTIONS = 6  # that are listed
+
+
+def step_choices(step: TraceStep) -> Iterator[SlotChange]:
+    before = step.presenter.nodes(step.model, step.before)
+    if step.error is not None:
+        if isinstance(step.error, NodeFailure) and isinstance(
+            call := step.error.source, HandlerCall
+        ):
+            node = before.get(call.name)
+            if isinstance(node, MergedSnapshot) and call.event != "__init__":
+                yield from describe(node, choices_before_failure(node, step.error))
+        return
+    for name, node in step.presenter.nodes(step.model, step.after).items():
+        if not isinstance(node, MergedSnapshot) or node.has_failed:
+            continue
+        calls = handler_calls(step, node)
+        if any(who == name and event == "restart" for who, event, _ in step.events):
+            yield from start_choices(node, sent_by(step, name))
+        elif calls:
+            start = before[name].variants[0]
+            yield from describe(node, choices_between(start, calls, node, sent_by(step, name)))
+
+
+def initial_choices(trace: Trace) -> Iterator[SlotChange]:
+    state = trace.vectors[0]
+    queues = LinkSlots.of(trace.model).queues(state)
+    for name, node in trace.system.presenter.nodes(trace.model, state).items():
+        if isinstance(node, MergedSnapshot):
+            sent = [
+                (v, payload(m)) for (u, v, _), items in queues.items() if u == name for m in items
+            ]
+            yield from start_choices(node, sent)
+
+
+def start_choices(node: MergedSnapshot, sent: Sequence[tuple[str, Any]]) -> Iterator[SlotChange]:
+    """Yield the choices of `start`, before which the node is in no state of the trace."""
+    if not has_handler(node.kind, "start"):
+        return
+    # If `start` only sends, the state is the one that the constructor left.
+    state = node.variants[0]
+    origin = state.derivation
+    if origin is not None and origin.call.event == "start" and origin.previous is not None:
+        state = origin.previous
+    elif origin is None or origin.previous is not None:
+        return
+    yield from describe(node, choices_between(state, [HandlerCall(node.name, "start")], node, sent))
+
+
+def handler_calls(step: TraceStep, node: MergedSnapshot) -> list[HandlerCall]:
+    calls = []
+    connection = 0
+    for name, event, arguments in step.events:
+        if name == node.name and event == "connection":  # belongs to the next event
+            (connection,) = arguments
+        elif name == node.name:
+            if event != "reset_timer" and has_handler(node.kind, event):
+                calls.append(HandlerCall(name, event, arguments, connection))
+            connection = 0
+    return calls
+
+
+def sent_by(step: TraceStep, name: str) -> list[tuple[str, Any]]:
+    """Return the (receiver, message) pairs that a node is seen to send in the step."""
+    changes = fates.queue_changes(LinkSlots.of(step.model), step)
+    sent = [(v, message) for (u, v, _), _, added in changes if u == name for message in added]
+    # A note or a synchronous message arrives within the step, after the step's own input.
+    for to, event, arguments in step.events[1:]:
+        if event == "noted" or (event == "receive" and arguments[0] == name):
+            sent.append((to, arguments[-1]))
+    return sent
+
+
+def describe(node: MergedSnapshot, choices: Sequence[Choice]) -> Iterator[SlotChange]:
+    references = node.variants[0].definition.references
+
+    def text(form: Any) -> str:
+        return excerpt(ReadablePrinter(form, references).format(form[0]))
+
+    for chosen, options in choices:
+        among = ", ".join(map(text, options[:MAX_OPTIONS]))
+        if len(options) > MAX_OPTIONS:
+            among += f", … ({len(options):,} options)"
+        yield SlotChange(node.name, f"chooses {text(options[chosen])} among {among}")

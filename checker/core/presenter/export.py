@@ -1,0 +1,393 @@
+"""Export a `Trace`: one step in full, JSON records, Mermaid, and ITF."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from keyword import iskeyword
+from typing import Any
+
+from roamcheck.checker.core.storage.jsonlines import encode_line
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.connection_names import End
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.fates import (
+    CUT_OFF,
+    DELIVERED,
+    DROPPED,
+    FATE_TEXTS,
+    HELD,
+    RETURNED,
+)
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.core.verdicts.failures import INDENT
+from roamcheck.checker.core.wording.paths import prefixes
+from roamcheck.checker.core.wording.published import message_kind
+from roamcheck.model.interface import State
+from roamcheck.nodes.interface import ClockedState, unmarked
+from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.snapshot import Packet, Snapshot
+
+from .fault_text import connection_suffix, step_end
+
+ACTOR_ARGUMENTS = (
+    "subscriber",
+    "publisher",
+    "broker",
+    "who",
+    "node",
+    "from",
+)
+MERMAID_ARROWS = {
+    **dict.fromkeys((*fates.DELIVERIES, "hear"), "->>"),
+    **dict.fromkeys(("lose", "miss"), "-x"),
+    "acknowledge": "-->>",
+}
+# Node names that do not match get an alias.
+MERMAID_IDENTIFIER = re.compile(r"[A-Za-z][A-Za-z0-9]*")
+# Mermaid reads these as keywords in any position.
+MERMAID_KEYWORDS = frozenset(
+    re.findall(
+        r"\w+",
+        "activate actor alt and as autonumber box break create critical deactivate destroy else "
+        "end left link links loop note opt option over par participant rect right title",
+    )
+)
+
+
+def format_step(trace: Trace, number: int) -> str:
+    """Return one step with each slot that it changed in full. Step 0 is the initial state."""
+    presenter = trace.system.presenter
+    names = [spec.name for spec in trace.model.layout.slots]
+    if number == 0:
+        lines = ["   0  initial state"]
+        # Empty tuples, such as channels without messages, are left out.
+        shown = [(names[slot], 0, slot) for slot, v in enumerate(trace.vectors[0]) if v != ()]
+    else:
+        step = trace.steps[number - 1]
+        shown = []
+        lines = trace.lines_of(number) if trace.is_widened else [*presenter.step_lines(step)]
+        # A step that raised has changed nothing, so show the slots that it read.
+        if step.error is not None:
+            lines += trace.conclusion()
+            reads = step.step.footprint.reads
+            shown = [(f"{names[slot]} before", number - 1, slot) for slot in reads]
+        for slot, name in enumerate(names):
+            if step.before[slot] != step.after[slot]:
+                shown += [(f"{name} before", number - 1, slot), (f"{name} after", number, slot)]
+    for label, position, slot in shown:
+        lines += [
+            INDENT + label,
+            *(f"{INDENT}  {line}" for line in trace.slot_lines(position, slot)),
+        ]
+    return "\n".join(map(escape_controls, lines))
+
+
+def step_records(trace: Trace) -> list[dict[str, Any]]:
+    """Return each step as `replay --json` prints it."""
+    messages = trace.system.presenter.messages(trace)
+    return [
+        {
+            **step_record(
+                trace.system.presenter, step.number, step.action, step.arguments, step.consumed
+            ),
+            "changes": [
+                {"slot": change.slot, "what": change.description} for change in step.changes
+            ],
+            "sends": fates.send_records(messages, step.number),
+            **({} if (end := step_end(step)) is None else name_record(step, end)),
+            **({} if step.time is None else {"time": step.time}),
+            **({"seconds": str(step.elapsed)} if step.real_states and is_tick(step.step) else {}),
+        }
+        for step in trace.steps
+    ]
+
+
+def name_record(step: TraceStep, end: End) -> dict[str, int]:
+    return {"connection_name": step.names_before.name(*end)}
+
+
+def step_record(
+    presenter: Presenter, number: int, action: str, arguments: dict[str, str], message: Any
+) -> dict[str, Any]:
+    """Return the JSON keys of a step that are known without executing it.
+
+    A step on a link has both ends in its argument `link`, as "a–b". Otherwise "from" is the acting
+    node. `message` is what the step consumes, or None.
+    """
+    actor = next((arguments[key] for key in ACTOR_ARGUMENTS if key in arguments), None)
+    ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
+    record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": None}
+    if message is not None:
+        record["message"] = presenter.message_record(message)
+        if "from" in arguments and (description := presenter.description(message)):
+            record["description"] = description
+    return {**record, "do": action, **arguments}
+
+
+# ---- Mermaid -------------------------------------------------------------------------------------
+
+
+def mermaid(trace: Trace) -> str:
+    """Return a sequence diagram: an arrow for each message, and a note for every other step."""
+    presenter = trace.system.presenter
+    names = presenter.participants(trace)
+    messages = presenter.messages(trace)
+    ids = {
+        name: name
+        if MERMAID_IDENTIFIER.fullmatch(name) and name.lower() not in MERMAID_KEYWORDS
+        else f"_{position}"
+        for position, name in enumerate(names)
+    }
+    lines = [
+        f"participant {ids[n]}" + (f" as {escape_mermaid(n)}" if ids[n] != n else "") for n in names
+    ]
+    # A note over the first and the last lifeline spans them all.
+    everyone = f"{ids[names[0]]},{ids[names[-1]]}"
+    cycle_row = trace.cycle_row
+    for row, step in enumerate(trace.merged_steps):
+        if row == cycle_row:
+            lines.append("loop forever")
+        if (payload := presenter.transmitted(step)) is not None:
+            lines.append(mermaid_arrow(step, payload, ids))
+        else:
+            over = ",".join(ids[name] for name in actors(step)) or everyone
+            number = f"{step.number}. " if step.count else ""
+            lines.append(f"Note over {over}: {number}{escape_mermaid(str(step))}")
+        # Messages that a broken link or connection removes in this step get a crossed arrow.
+        for message in messages if step.count else ():
+            returns_at_once = message.fate == RETURNED and message.returned_at == message.ended_at
+            if message.ended_at == step.number and (
+                message.fate in (DROPPED, CUT_OFF) or returns_at_once
+            ):
+                text = escape_mermaid(
+                    f"{presenter.format_message(message.payload)} {FATE_TEXTS[message.fate]}"
+                )
+                lines.append(f"{ids[message.sender]}-x{ids[message.receiver]}: {text}")
+    if trace.loop_start is not None:
+        lines.append("end")
+    # Messages that still wait behind a partition at the end get an open arrow.
+    for message in (message for message in messages if message.fate == HELD):
+        text = escape_mermaid(f"{presenter.format_message(message.payload)} {FATE_TEXTS[HELD]}")
+        lines.append(f"{ids[message.sender]}--){ids[message.receiver]}: {text}")
+    if trace.violation is not None:
+        parts = (
+            f"{trace.outcome}: {trace.displayed_violation}",
+            presenter.recurrence(trace),
+        )
+        lines.append(f"Note over {everyone}: {escape_mermaid(', '.join(filter(None, parts)))}")
+    lines += [f"Note over {everyone}: {escape_mermaid(note)}" for note in trace.notes]
+    return "\n    ".join(["sequenceDiagram", *lines])
+
+
+def mermaid_arrow(step: TraceStep, payload: Any, ids: dict[str, str]) -> str:
+    """Return the arrow for a step that takes `payload` off a link. `ids` names the lifelines."""
+    source, target = ids[step.arguments["from"]], ids[step.arguments["to"]]
+    fate = fates.input_fate(step)
+    # "-x" is a crossed arrow. An action without an arrow hands a message back to its sender, so its
+    # "from" and "to" are the reverse of the message's direction.
+    arrow = MERMAID_ARROWS.get(step.action) if fate == DELIVERED else "-x"
+    suffix = f" {FATE_TEXTS[fate]}" if fate == fates.BLOCKED else connection_suffix(step)
+    link = f"{source}{arrow}{target}" if arrow else f"{target}--x{source}"  # a return
+    text = escape_mermaid(step.presenter.format_message(payload) + suffix)
+    return f"{link}: {step.number}. {text}"
+
+
+def escape_mermaid(text: str) -> str:
+    """Return text without the characters that Mermaid would read as syntax or markup."""
+    text = escape_controls(text, keep="\n").replace(";", ",")
+    return re.sub(r"[#<>%&\n]", lambda match: f"#{ord(match[0])};", text)
+
+
+def actors(step: TraceStep) -> list[str]:
+    """Return the one or two nodes that a step concerns; none if it concerns all."""
+    arguments = step.arguments
+    # A link is written "u–v". A broken connection has its ends in "a" and "b".
+    if "link" in arguments:
+        return arguments["link"].split("–")
+    if step.action in ("disconnect", "connection timeout") and "a" in arguments:
+        return [arguments["a"], arguments["b"]]
+    actor = [arguments[key] for key in ACTOR_ARGUMENTS if key in arguments][:1]
+    return [*actor, arguments["to"]] if "to" in arguments else actor
+
+
+# ---- ITF -----------------------------------------------------------------------------------------
+
+
+def itf(trace: Trace) -> str:
+    """Return the trace in Apalache's Informal Trace Format (ADR 015), with a variable per slot.
+
+    A lasso omits its last state, which equals the state `loop`.
+    """
+    names = [spec.name for spec in trace.model.layout.slots]
+    states = [
+        {"#meta": {"index": i}, **itf_state(names, s, trace.system.presenter)}
+        for i, s in enumerate(trace.displayed_vectors)
+    ]
+    for name in names:
+        for state, value in zip(states, with_maps([state[name] for state in states]), strict=True):
+            state[name] = value
+    for step in trace.steps:
+        states[step.number]["#meta"]["action"] = str(step.step)
+        if step.time is not None:
+            states[step.number]["#meta"]["time"] = step.time
+    data: dict[str, Any] = {
+        "#meta": {
+            "format": "ITF",
+            "format-description": "https://apalache-mc.org/docs/adr/015adr-trace.html",
+            "description": f"{'; '.join(trace.system.heading())}: {trace.property or 'a run'}",
+        },
+        "vars": names,
+        "states": states,
+    }
+    if trace.is_widened:
+        data["#meta"]["countdowns"] = "microseconds"
+    if trace.period is not None:
+        data["#meta"]["period"] = trace.period
+    if trace.loop_start is not None:
+        # The omitted state's action is kept as "back": the step that closes the cycle.
+        states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]
+        data["loop"] = trace.loop_start
+    return encode_line(data)
+
+
+def itf_state(names: list[str], state: State, presenter: Presenter) -> dict[str, Any]:
+    """Return a state as an ITF record with a field per slot."""
+    return {name: itf_value(value, presenter) for name, value in zip(names, state, strict=True)}
+
+
+def itf_value(value: Any, presenter: Presenter) -> Any:
+    """Convert a value to ITF. Dataclasses become records, and plain tuples become lists."""
+    if isinstance(value, bool | str):
+        return value
+    if value is None:
+        return ""  # ITF has no null, and None usually stands for a missing name
+    if isinstance(value, int):
+        return {"#bigint": str(int(value))}
+    # A Snapshot is a frozen node object, and a Packet a frozen copy of a mutable message.
+    if isinstance(value, Snapshot):
+        return itf_node(value, presenter)
+    if isinstance(value, Packet):
+        return itf_value(data, presenter) if is_plain_data(data := value.unpack()) else str(value)
+    if isinstance(value, dict):
+        return {"#map": [itf_value(entry, presenter) for entry in value.items()]}
+    if isinstance(value, frozenset | set):
+        return {"#set": [itf_value(item, presenter) for item in sorted(value, key=repr)]}
+    # A message of a published protocol is tagged with its kind, such as "SUB".
+    if message_kind(value):
+        return {
+            "kind": message_kind(value),
+            **{
+                field.name: itf_value(getattr(value, field.name), presenter)
+                for field in fields(value)
+                if presenter.is_exported(value, field.name)
+            },
+        }
+    value = unmarked(value)
+    if isinstance(value, ClockedState):  # a map, because an ITF list has items of one type
+        # A clock is (timer, earliest, latest). `with_clocks()` is the node without any.
+        clocks = itf_value({name: due for name, *due in value.clocks}, presenter)
+        return itf_value(value.with_clocks(), presenter) | {"clocks": clocks}
+    if is_dataclass(value) and not isinstance(value, type):
+        return {
+            field.name: presenter.itf_field(value, field.name)
+            or itf_value(getattr(value, field.name), presenter)
+            for field in fields(value)
+            if presenter.is_exported(value, field.name)
+        }
+    if isinstance(value, tuple | list | deque):
+        items = [itf_value(item, presenter) for item in value]
+        return {"#tup": items} if hasattr(value, "_fields") else items
+    return str(value)
+
+
+def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
+    """Return a class node as a record: plain data by attribute, and the rest as text by path."""
+    values = attributes(node.restore())
+    plain = {name: itf_value(v, presenter) for name, v in values.items() if is_plain_data(v)}
+    record = {}
+    for path, text in node.displayed_paths().items():
+        # The first prefix of a path such as "a[1].b" is its attribute, "a".
+        attribute = prefixes(path)[0]
+        if attribute in plain:
+            record[attribute] = plain[attribute]
+        else:
+            record[path] = text
+    return record
+
+
+def with_maps(versions: list[Any]) -> list[Any]:
+    """Add the key "#map", with the same entries, to the ITF records that itf-py cannot read.
+
+    Their fields cannot be renamed, because programs that read the JSON use them. A reader that
+    finds "#map" takes the object for a map, and ignores its other keys.
+
+    `versions` are the values of one variable or field in successive states. A node's fields come
+    and go, so if one version needs a map then all get one, and the type does not change.
+    """
+    if all(isinstance(version, dict) for version in versions):
+        if any(map(needs_map, versions)):
+            return [each | as_map(each) if is_record(each) else each for each in versions]
+        results = [dict(version) for version in versions]
+        for key in {key for version in versions for key in version}:
+            holders = [result for result in results if key in result]
+            for holder, part in zip(holders, with_maps([h[key] for h in holders]), strict=True):
+                holder[key] = part
+        return results
+    results = []
+    for version in versions:
+        if isinstance(version, list):
+            version = [with_maps([item])[0] for item in version]
+        elif isinstance(version, dict):
+            (version,) = with_maps([version])
+        results.append(version)
+    return results
+
+
+def is_record(value: dict[str, Any]) -> bool:
+    return value.keys().isdisjoint(("#bigint", "#tup", "#set", "#map"))
+
+
+def needs_map(value: dict[str, Any]) -> bool:
+    """Return whether an ITF value is a record that itf-py cannot turn into a named tuple."""
+    if value.keys() == {"tag", "value"}:  # it would take this for a variant, named by the tag
+        names = value["value"] if isinstance(value["value"], dict) else ()
+        return not all(map(is_field_name, (value["tag"], *names)))
+    return is_record(value) and not all(map(is_field_name, value))
+
+
+def is_field_name(name: object) -> bool:
+    return isinstance(name, str) and name.isidentifier() and not iskeyword(name) and name[0] != "_"
+
+
+def as_map(record: dict[str, Any]) -> dict[str, Any]:
+    """Return an ITF record as a map. So are the parts that need one, without their old keys."""
+
+    def convert(value: Any) -> Any:
+        if isinstance(value, list):
+            return [*map(convert, value)]
+        if not isinstance(value, dict):
+            return value
+        return as_map(value) if needs_map(value) else {k: convert(v) for k, v in value.items()}
+
+    return {"#map": [[name, convert(value)] for name, value in record.items()]}
+
+
+def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:
+    """Return whether a value consists of scalars, containers and dataclasses, without a cycle.
+
+    `ancestors` holds the addresses of the enclosing values; meeting one again is a cycle.
+    """
+    if isinstance(value, dict):
+        parts = [*value, *value.values()]
+    elif isinstance(value, tuple | list | deque | set | frozenset):
+        parts = [*value]
+    elif is_dataclass(type(value)):
+        parts = [getattr(value, field.name, ...) for field in fields(value)]
+    else:
+        return isinstance(value, str | bytes | int | float | Enum | None)
+    inside = (*ancestors, id(value))
+    return id(value) not in ancestors and all(is_plain_data(part, inside) for part in parts)

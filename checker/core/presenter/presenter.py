@@ -1,0 +1,400 @@
+"""The default presenter, which describes the steps of any nodes by what they change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
+from dataclasses import dataclass, field, replace
+from io import StringIO
+from typing import Any
+
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.histories import history_slots, note_changes
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, has_programs
+from roamcheck.checker.core.verdicts.failures import INDENT, summarize
+from roamcheck.checker.core.wording.changes import (
+    SlotChange,
+    diff_multiset,
+    diff_queue,
+    diff_values,
+    display_value,
+    is_program,
+)
+from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
+from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
+from roamcheck.model.compiler.channels import End, Ended, Opening, payload
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.layout import LANE
+from roamcheck.model.compiler.timers import FlippedName
+from roamcheck.model.compiler.validation import BUDGETS
+from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
+from roamcheck.model.network import Network
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.values.identity import index_of, is_same
+from roamcheck.nodes.values.snapshot import Snapshot, unpack
+from roamcheck.programs.wording.replies import stray_reply_notes
+
+from . import fault_text
+
+# Bookkeeping that the headlines or `fault_text` already cover.
+HIDDEN_SLOTS = (
+    *("fallen ", "back ", "blocked ", "live ", "ended ", "recovering "),
+    *(LANE, "ends ", "opening "),
+    *("(left)", "(crashes)", "(partitions)", "(disconnects)"),
+)
+HEADLINES = {  # by action; the other placeholders are the step's arguments
+    "deliver": "{to} receives {consumed} from {from}",
+    "deliver ended": "{to} receives {consumed} from {from}",
+    "deliver again later": "{to} receives {consumed} from {from}; a duplicate stays in flight",
+    "return": "{to} learns that {consumed} did not arrive at {from}",
+    "notice": "{node} detects that its link to {of} is down",
+    "timeout": "{node}: timer {consumed} fires",
+    "timeout too early": "{node}: timer {consumed} fires early, while a message is in flight",
+    "act": "{node} performs action {consumed}",
+    "tell": "{to} receives input {message}",
+    "learn": "{node} learns of a connection to {of}",
+    "crash": "{who} crashes",
+    "restart": "{who} restarts",
+    "lose": "{consumed} from {from} to {to} is lost",
+}
+EVENTS = {  # by action: the handler whose last argument the step consumes
+    **dict.fromkeys(fates.DELIVERIES, "receive"),
+    **dict.fromkeys(("timeout", "timeout too early"), "timeout"),
+    "act": "act",
+}
+
+
+def has_class_nodes(state: State) -> bool:
+    return any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in state)
+
+
+def is_program_timeout(step: TraceStep) -> bool:
+    if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
+        return False
+    return is_program(step.before[step.step.serves])
+
+
+def node_lines(node: Any) -> list[str]:
+    """Format a node in full; a class node gets a line for each attribute."""
+    if isinstance(node, Snapshot):
+        return [
+            line
+            for name, text in node_attributes(node).items()
+            for line in fold(f"{name} = {text}")
+        ]
+    return [readable(node)]
+
+
+@dataclass(frozen=True)
+class NodePresenter(Presenter):
+    describe: Callable[[Any], object] | None = None  # the user's text for a message
+    imports: Callable[[], AbstractContextManager[object]] = nullcontext  # to call user code in
+    is_stored: bool = False  # whether to use the wording of JSON, which cannot change
+    network: Network | None = field(default=None, compare=False)  # names the keys of budgets
+
+    @contextmanager
+    def rerunning(self) -> Iterator[None]:
+        """Let handlers run again. They have already printed what they print."""
+        with self.imports(), redirect_stdout(StringIO()):
+            yield
+
+    def show(self, value: Any) -> str:
+        if self.is_stored:
+            return display_value(value)
+        with self.imports():
+            return readable(value)
+
+    def format_message(self, message: Any) -> str:
+        return self.description(message) or self.show(message)
+
+    def nodes(self, model: Model, state: State) -> dict[str, Any]:
+        slots = zip(model.layout.slots, state, strict=True)
+        return {spec.name: value.node for spec, value in slots if isinstance(value, NodeState)}
+
+    def description(self, message: Any) -> str | None:
+        if self.describe is None:
+            return self.segment_text(message)
+        try:
+            with self.imports(), redirect_stdout(StringIO()):  # a print would corrupt exports
+                text = self.describe(unpack(message))
+                return self.segment_text(message) if text is None else str(text)
+        except (Exception, SystemExit) as error:  # must not cost the user a counterexample
+            return f"{display_value(message)} (describe raised {summarize(error)})"
+
+    def segment_text(self, message: Any) -> str | None:
+        """Describe what a program has sent; return None for any other message."""
+        if self.network is None or not self.network.has_programs():
+            return None
+        from roamcheck.programs.runtime.describe import segment_text
+
+        return segment_text(message)
+
+    def failed_input(self, step: Step, before: State, error: Exception) -> Any:
+        """Return the input of the handler that raised, if the step's headline can name it."""
+        if not isinstance(error, HandlerError) or not isinstance(call := error.source, HandlerCall):
+            return None
+        arguments = dict(step.arguments)
+        node = arguments.get("to") or arguments.get("node")
+        if (call.name, call.event) != (node, EVENTS.get(step.action)):
+            return None  # a monitor or a synchronous receiver raised
+        # The first argument of `receive` is the sender. Another sender means another message.
+        if call.event == "receive" and call.arguments[0] != arguments["from"]:
+            return None
+        # The handler's last argument is the message, timer or action. For frozen nodes without
+        # `describe`, the trace shows the whole call of a delivery or timeout instead.
+        has_classes = has_class_nodes(before)
+        return call.arguments[-1] if has_classes or self.describe or step.action == "act" else None
+
+    def failed_headline(self, step: TraceStep) -> str | None:
+        """A program's author has never seen its handlers, so their calls would say nothing."""
+        call = step.error.source if isinstance(step.error, HandlerError) else None
+        if not isinstance(call, HandlerCall):
+            return None
+        node = self.nodes(step.model, step.before).get(call.name)
+        if not isinstance(node, Snapshot) or not node.kind._is_program:
+            return None
+        if step.action == "notice":
+            return self.headline(step)
+        if call.event == "receive":
+            sender, segment = call.arguments
+            return f"{call.name} receives {self.format_message(segment)} from {sender}"
+        return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
+
+    def message(self, step: Step, before: State) -> Any:
+        """Return the message or timer that an enabled step consumes, or None."""
+        # The message comes from an ended tcp connection; `receive` gets (sender, message).
+        if step.action == "deliver ended":
+            return next(
+                args[1] for _, event, args in self.events(step, before) if event == "receive"
+            )
+        context = step_input(step, before)
+        # The fairness class of a delivery from a queue may name its connection instead.
+        if step.action == "deliver" and step.footprint.takes is not None:
+            return payload(context.head)
+        # A fairness class is (action, arguments, message or timer).
+        fairness_key: Any = step.fairness_class and step.fairness_class(context)
+        # If the key names no input, use the head of the queue from which the step takes.
+        if fairness_key is None or fairness_key[2] is None:
+            return payload(context.head)
+        # A `FlippedName` is a timer's name, marked for fairness only.
+        return str(fairness_key[2]) if type(fairness_key[2]) is FlippedName else fairness_key[2]
+
+    def events(self, step: Step, before: State) -> Sequence[Event]:
+        context = step_input(step, before)
+        step.act(context)
+        return context.events
+
+    def headline(self, step: TraceStep) -> str:
+        """Return the step as a sentence, such as "b receives PING from a"."""
+        # Steps compiled from a network have a fairness class, except the tick. Only their
+        # action names have a fixed meaning.
+        if (step.step.fairness_class or is_tick(step.step)) and (
+            text := fault_text.fault_headline(step)
+        ):
+            return text
+        if is_program_timeout(step):
+            from roamcheck.programs.wording.steps import timeout_headline  # it imports asyncio
+
+            with self.rerunning():
+                return timeout_headline(step)
+        arguments = step.arguments
+        consumed_slot = step.step.footprint.takes
+        show = self.format_message if "from" in arguments else self.show
+        message = show(step.consumed)
+        if step.step.fairness_class is None:  # a hand-written transition system
+            source = "" if consumed_slot is None else step.model.layout.slots[consumed_slot].name
+            return f"{step.step} receives {message} from {source}" if source else str(step.step)
+        if (fate := fates.input_fate(step)) == fates.BLOCKED:
+            return (
+                f"{message} from {arguments['from']} to {arguments['to']} {fates.FATE_TEXTS[fate]}"
+            )
+        if fates.is_delivery_to_crashed_node(step.step, step.before):
+            return f"{message} from {arguments['from']} is lost: {arguments['to']} is down"
+        if not arguments.keys() - {"move", "way", "budget"}:  # a move that is a function
+            return step.action.replace("_", " ")
+        if step.action == "walk":
+            parts = [
+                f"{verb} {arguments[verb]}" for verb in ("leaves", "joins") if verb in arguments
+            ]
+            return f"{arguments['who']} {' and '.join(parts)}"
+        values = {"consumed": message, "message": None, **arguments}
+        if step.action == "tell":  # its argument is the stored text of the message
+            inputs = (args for _, event, args in step.events if event == "receive")
+            values["message"] = next((self.show(args[1]) for args in inputs), values["message"])
+        return HEADLINES[step.action].format_map(values) + fault_text.connection_suffix(step)
+
+    def changes(self, step: TraceStep) -> list[SlotChange]:
+        stored = replace(self, is_stored=True)
+        return stored.differences(replace(step, presenter=stored))
+
+    def displayed_changes(self, step: TraceStep) -> list[SlotChange]:
+        with self.imports():
+            return [*self.choices(step), *(self.differences(step) if step.error is None else ())]
+
+    def choices(self, step: TraceStep) -> list[SlotChange]:
+        if not has_class_nodes(step.before):
+            return []
+        from .choices import step_choices  # frozen nodes need none of its imports
+
+        with self.rerunning():
+            return [*step_choices(step)]
+
+    def task_changes(self, step: TraceStep) -> list[SlotChange]:
+        if not has_programs(step.before):
+            return []
+        from roamcheck.programs.wording.steps import task_changes
+
+        with self.rerunning():
+            return [*task_changes(step)]
+
+    def timer_label(self, step: TraceStep) -> str:
+        from roamcheck.programs.wording.steps import timeout_badge
+
+        with self.rerunning():
+            return timeout_badge(step)
+
+    def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
+        if not trace.has_programs:
+            return ()
+        from roamcheck.programs.wording.steps import wait_records
+
+        with self.rerunning():
+            return [*wait_records(trace, position)]
+
+    def differences(self, step: TraceStep) -> list[SlotChange]:
+        """Return the changes of nodes first, then those of channels and other slots."""
+        links = LinkSlots.of(step.model)
+        histories = history_slots(step.model)
+        of_nodes: list[SlotChange] = []
+        others: list[SlotChange] = []
+        for slot, spec in enumerate(step.model.layout.slots):
+            # Channels over tcp are left to `message_changes`, which names their connections.
+            is_connection = links.channels.get(slot) in links.live.values()
+            if spec.name in histories:
+                of_nodes += note_changes(spec.name, step, slot)
+            elif isinstance(step.before[slot], NodeState):
+                of_nodes += self.slot_changes(step, slot, is_channel=False)
+            elif not is_connection and not spec.name.startswith(HIDDEN_SLOTS):
+                others += self.slot_changes(step, slot, is_channel=slot in links.channels)
+        of_nodes += self.task_changes(step)
+        of_nodes += (*fault_text.timer_changes(step), *fault_text.connection_changes(step))
+        return [*of_nodes, *fault_text.message_changes(step), *others]
+
+    def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[SlotChange]:
+        """Yield the changes of one slot, without the message that the headline names."""
+        spec = step.model.layout.slots[slot]
+        arguments = step.arguments
+        old, new = step.before[slot], step.after[slot]
+        is_source = spec.name == f"{arguments.get('from')}→{arguments.get('to')}"
+        is_taken = is_source and step.action == "deliver" and not is_same(old, new)
+        # Ignore the countdowns that messages carry in timed mode.
+        if type(old) is tuple and type(new) is tuple:
+            old, new = tuple(map(payload, old)), tuple(map(payload, new))
+        # Drop the consumed message from `old`. It is the head of the slot that the step `takes`
+        # from; any other delivery may remove it from any position.
+        if isinstance(old, tuple) and (slot == step.step.footprint.takes or is_taken):
+            position = 0 if slot == step.step.footprint.takes else index_of(old, step.consumed)
+            old = old[:position] + old[position + 1 :]
+        if is_same(old, new):
+            return iter(())
+        name = spec.name.strip("()")
+        show = self.format_message if is_channel else self.show
+        # This slot queues a node's requests to open or close links.
+        if spec.name.startswith("(links of "):
+            return fault_text.request_changes(step, name, old, new)
+        # Only a slot whose append function is `extend` keeps FIFO order.
+        if isinstance(old, tuple) and spec.append is not extend:
+            texts = diff_multiset(old, new, show)
+        elif is_channel and (self.describe or has_programs(step.before)):
+            texts = diff_queue(old, new, show)
+        else:
+            texts = diff_values(old, new, self.is_stored)
+        return (SlotChange(name, text) for text in texts)
+
+    def slot_lines(self, value: Value) -> list[str]:
+        """Format one state variable in full: a node, the remaining budget or a channel."""
+        if isinstance(value, NodeState) and is_program(value):
+            return [*node_lines(value.node), *([] if value.up else ["crashed"])]
+        if isinstance(value, NodeState):
+            links = f"links: {', '.join(sorted(value.links))}"
+            # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.
+            timers = [
+                f"timer {name}: {fault_text.format_ticks(*due)}"
+                for name, *due in value.clocks
+                if due
+            ]
+            return [*node_lines(value.node), links, *timers, *([] if value.up else ["crashed"])]
+        if isinstance(value, NetworkBudget):
+            left = value.at_most, value.losses, value.duplicates, value.early
+            budgets = (
+                f"{name}={self.budget_text(name, count)}"
+                for name, count in zip(BUDGETS, left, strict=True)
+            )
+            return [f"remaining: moves={len(value.moves)}, {', '.join(budgets)}"]
+        if type(value) is tuple:
+            return [fault_text.format_queued(item, self.format_message) for item in value]
+        return [self.show(value)]
+
+    def budget_text(self, name: str, left: Any) -> str:
+        """Format what is left of a budget: a number, or one for each key, as in "{a→b: 1}"."""
+        counts = [str(n).replace("inf", "ALL") for n in (left if type(left) is tuple else [left])]
+        if type(left) is tuple and self.network is not None:
+            budget = FaultBudget(self.network, name)
+            if budget.is_keyed:
+                pairs = zip(budget.limits, counts, strict=True)
+                return "{" + ", ".join(f"{key_label(name, key)}: {n}" for key, n in pairs) + "}"
+        return ", ".join(counts)
+
+    def labelled_slot_lines(
+        self, label: str, value: Value, connection_text: Callable[[int], str] = str
+    ) -> list[str]:
+        if label in ("(crashes)", "(disconnects)") and not isinstance(value, NodeState):
+            return [f"remaining: {self.budget_text(label.strip('()'), value)}"]
+        if isinstance(value, NodeState):
+            return self.slot_lines(value)
+        if type(value) is tuple and value and isinstance(payload(value[0]), Ended | End | Opening):
+            show = self.format_message
+            return [
+                f"{connection_text(item.number)}: {fault_text.format_connection(item, show)}"
+                for item in map(payload, value)
+            ]
+        if label.startswith("(links of ") and self.network and self.network.has_programs():
+            return [*fault_text.pending_requests(value, self.format_message)]
+        text = fault_text.format_fault_slot(label, value, connection_text)
+        return self.slot_lines(value) if text is None else [text]
+
+    def notes(self, trace: Trace) -> list[str]:
+        return stray_reply_notes(trace) if LinkSlots.of(trace.model).live else []
+
+    def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
+        initial = trace.vectors[0]
+        is_returnable = fates.sender_handles_returns(self.nodes(trace.model, initial))
+        messages = fates.track_messages(trace.model, initial, trace.steps, is_returnable)
+        for message in messages:
+            message.description = self.description(message.payload)
+        return messages
+
+    def explain(self, trace: Trace) -> str:
+        """Return the trace as text, after its initial state if there are several, or programs."""
+        count = len(trace.model.initial_states)
+        tasks = [f"{INDENT}{t['node']}: {t['task']} {t['text']}" for t in trace.tasks(0)]
+        if count == 1:
+            start = ["   0  the programs start", *tasks] if tasks else []
+            return "\n".join([*map(escape_controls, start), super().explain(trace)])
+        initial = trace.vectors[0]
+        names = [spec.name for spec in trace.model.layout.slots]
+        # A hand-written transition system has no nodes, so all its slots are shown.
+        values = self.nodes(trace.model, initial) or dict(zip(names, initial, strict=True))
+        lines = [f"   0  initial state {trace.initial_index + 1} of {count}"]
+        lines += [f"{INDENT}{name} = {self.show(value)}" for name, value in values.items()]
+        if has_class_nodes(initial):
+            from .choices import initial_choices
+
+            with self.rerunning():
+                lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
+        return "\n".join([*map(escape_controls, [*lines, *tasks]), super().explain(trace)])

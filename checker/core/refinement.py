@@ -1,0 +1,202 @@
+"""Search a timed network on a coarse scale, and refine it while it yields impossible paths.
+
+`model/compiler/faults/ticks.py` explains widening. A widened model has every real execution, so
+`holds` and `unreachable` are final on any scale. A counterexample or witness is final once real
+times have been found for it. If there are none, the durations in the conflict select the next
+scale. Each refinement shortens the tick or multiplies the horizon, or else ends the widening.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from itertools import combinations, combinations_with_replacement, product
+from math import gcd
+from typing import NoReturn
+
+from roamcheck.model.compiler.faults.ticks import (
+    FEW_TICKS,
+    LONGEST,
+    Scale,
+    exact_scale,
+    round_ticks,
+)
+from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
+from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.violation import Violation
+
+from .engines import auto
+from .networks.builder import BuildableNetwork, ChangeScale
+from .results.replay import Execution, build_trace
+from .results.result import PropertyResult, Result
+from .system.system import ModelBuilder
+from .traces.timing import Conflict, Duration
+from .traces.widened import ImpossibleTiming
+from .verdicts.exit_code import ExitCode
+from .verdicts.findings import Finding
+from .verdicts.verdict import Holds, Mistimed
+
+HORIZON_FACTOR = 4
+MAX_HORIZON = 100_000  # ticks, each of which is a step of a trace
+# A tick that divides the durations is worth this many times more ticks: it leaves no slack.
+EXACTNESS_FACTOR = 4
+AFFORDABLE_TICKS = 10_000  # in one duration; up to here, exact ticks may succeed where others fail
+# Its counterexamples are the paths to quiescent states.
+RESTS = Property("rests", PropertyKind.QUIESCENT, (Predicate((), lambda _: Violation("at rest")),))
+
+
+@dataclass
+class Refinement:
+    """The scales of one command's searches. It does nothing unless a model is widened."""
+
+    builder: ModelBuilder
+    settled: dict[str, PropertyResult] = field(default_factory=dict)  # on coarser scales
+
+    @property
+    def scale(self) -> Scale | None:
+        """The scale of the latest model, if that is widened."""
+        system = self.builder.system
+        scale = system.scale if isinstance(system, BuildableNetwork) else None
+        return scale if scale is not None and scale.is_widened else None
+
+    def completed(self, result: Result) -> Result:
+        """Return the result with what coarser scales have decided and it has not."""
+        if not self.settled:
+            return result
+        is_trusted = result.exit_code is not ExitCode.DISAGREES
+        known = {
+            name: prop
+            for name, prop in self.settled.items()
+            if name not in result.properties or result[name].undecided
+            if is_trusted or prop.trace is not None
+        }
+        return replace(result, properties={**result.properties, **known})
+
+    def with_real_rest(self, result: Result, model: Model, max_states: int | None) -> Result:
+        """Withdraw each `holds` of `at_rest` unless a real execution reaches a quiescent state.
+
+        Otherwise widening could hide that there was nothing to check.
+        """
+        at_rest = (prop.name for prop in model.properties if prop.kind is PropertyKind.QUIESCENT)
+        names = [name for name in at_rest if isinstance(result[name].verdict, Holds)]
+        if self.scale is None or not names:
+            return result
+        found = auto.explore(replace(model, properties=(RESTS,)), max_states=max_states, first=True)
+        if found.interrupted:
+            raise KeyboardInterrupt
+        if (path := found.paths.get(RESTS.name)) is None:
+            return result
+        try:
+            build_trace(self.builder.system, model, Execution(path.steps, path.initial), engine="")
+        except ImpossibleTiming as impossible:
+            why = f"not checked: on the way to a quiescent state, {impossible.conflict}"
+            verdict = Mistimed(why, impossible.conflict, path.length)
+            doubted = {name: replace(result[name], verdict=verdict, bounds=None) for name in names}
+            return replace(result, properties={**result.properties, **doubted})
+        return result
+
+    def next_scale(self, result: Result) -> Scale | None:
+        """Return a scale without the result's shortest impossible path; None if there is none."""
+        verdicts = self.completed(result).verdicts.values()
+        mistimed = [verdict for verdict in verdicts if isinstance(verdict, Mistimed)]
+        scales = (self.without(v.conflict) for v in sorted(mistimed, key=lambda v: v.length))
+        return next(filter(None, scales), None)
+
+    def without(self, conflict: Conflict) -> Scale | None:
+        """Return the scale to try after a conflict; None if it would have too many ticks."""
+        assert self.scale is not None
+        finer = finer_scale(self.scale, conflict.durations)
+        exact = Scale(gcd(self.exact().tick, common_divisor(conflict.durations)))
+        if finer is None or finer.tick < exact.tick:
+            return exact
+        return finer if (finer.horizon or 0) <= MAX_HORIZON else None
+
+    def exact(self) -> Scale:
+        system = self.builder.system
+        assert isinstance(system, BuildableNetwork)
+        return exact_scale(system.network, system.branch_limits)
+
+    def affordable_exact(self) -> Scale | None:
+        """Return the exact scale, unless a duration is known to take very many of its ticks."""
+        exact = self.exact()
+        longest = self.builder.system.branch_limits.get(LONGEST, 0)
+        return exact if longest <= AFFORDABLE_TICKS * exact.tick else None
+
+    def restart(self, scale: Scale, result: Result) -> NoReturn:
+        """Keep what `result` has decided, and have the builder repeat the search on `scale`."""
+        self.builder.verify()
+        self.settled |= {n: prop for n, prop in result.properties.items() if not prop.undecided}
+        raise ChangeScale(scale)
+
+    def scale_without_paths(self, findings: Sequence[Finding], model: Model) -> Scale | None:
+        """Return a finer scale if a running search has found an impossible path."""
+        for finding in findings:
+            if finding.name in self.settled or (moved := finding.moved_to(model)) is None:
+                continue
+            try:
+                build_trace(self.builder.system, model, moved.path, moved.name, engine="")
+            except ImpossibleTiming as impossible:
+                if (scale := self.without(impossible.conflict)) is not None:
+                    return scale
+            except ReplayMismatch:
+                continue
+        return None
+
+    def scale_without_growth(self) -> Scale | None:
+        """Return a finer scale if the model seems to grow only because it is widened."""
+        from .diagnosis.run import impossible_growth
+
+        system = self.builder.system
+        assert isinstance(system, BuildableNetwork)
+        conflict = impossible_growth(system)
+        return None if conflict is None else self.without(conflict)
+
+
+def finer_scale(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
+    """Return a scale that renders the durations better; None if `scale` renders them exactly."""
+    assert scale.horizon is not None
+    counted = [each for each in durations if scale.timer_ticks(each.low, each.high)[1] >= 0]
+    uncounted = [each for each in durations if each not in counted]
+    # If their minimums are counted, the rounding is a likelier cause than their missing deadlines.
+    if all(each.low // scale.tick <= scale.horizon for each in uncounted):
+        minimums = [each._replace(high=each.low) for each in uncounted]
+        if (finer := finer_tick(scale, [*counted, *minimums])) is not None or not uncounted:
+            return finer
+    if len(uncounted) == 1:
+        # It has to outlast something short, for which a few more ticks may do.
+        return replace(scale, horizon=HORIZON_FACTOR * scale.horizon)
+    # They race, so the shortest has to be counted in full.
+    shortest = min(scale.rounded(each.low, each.high)[1] for each in uncounted)
+    return replace(scale, horizon=max(2 * scale.horizon, shortest + FEW_TICKS))
+
+
+def finer_tick(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
+    """Return a scale that counts the durations in shorter ticks; None if they are not rounded."""
+    assert scale.horizon is not None
+    divisor = common_divisor(durations)
+    if divisor % scale.tick == 0:
+        return None
+    longest = max(each.high for each in durations)
+    # A duration far below the longest matters only through its rounding error.
+    comparable = [each for each in durations if each.high * FEW_TICKS >= longest]
+    ticks = (tick for tick in round_ticks(scale.tick // 2) if keeps_order(tick, comparable))
+    tick = next(ticks, 1)
+    if divisor < scale.tick and tick <= EXACTNESS_FACTOR * divisor:
+        tick = divisor
+    needed = Scale(tick).rounded(0, longest)[1]
+    return Scale(tick, scale.horizon if needed <= FEW_TICKS else max(scale.horizon, needed))
+
+
+def common_divisor(durations: Sequence[Duration]) -> int:
+    return gcd(*(bound for each in durations for bound in (each.low, each.high)))
+
+
+def keeps_order(tick: int, durations: Sequence[Duration]) -> bool:
+    """Return whether each duration that outlasts one or two others in a row does so on `tick`."""
+    rounded = Scale(tick).rounded
+    chains = [*combinations(durations, 1), *combinations_with_replacement(durations, 2)]
+    return all(
+        sum(rounded(each.low, each.high)[1] for each in chain) < rounded(long.low, long.high)[0]
+        for chain, long in product(chains, durations)
+        if sum(each.high for each in chain) < long.low
+    )

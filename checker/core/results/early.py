@@ -1,0 +1,107 @@
+"""Report violations while the search goes on.
+
+A violation is reported only once it has passed the tests of a final result: the deferred guards of
+the user's code, and a replay. Both run between the steps of the search, and change no count.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from time import monotonic, process_time
+from typing import TypeAlias
+
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.core.verdicts.findings import Finding, Findings
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import ReplayMismatch
+
+from .replay import build_trace
+
+# A search that ends sooner than this leaves its violations to the final report. Processor time
+# makes that independent of the machine's load. The clock is for a search that waits, as on Spark.
+QUIET_CPU_SECONDS = 0.25
+QUIET_SECONDS = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class EarlyViolation:
+    """A replayed counterexample of a required property. The result may have a shorter one."""
+
+    name: str
+    trace: Trace
+    states: int  # how many had been found by then; 0 if the search did not say
+
+
+ViolationListener: TypeAlias = Callable[[list[EarlyViolation]], None]
+
+
+class Announcer:
+    """Passes the first violation of each required property to `listener`."""
+
+    def __init__(
+        self,
+        builder: ModelBuilder,
+        findings: Findings,
+        listener: ViolationListener,
+        engine: str,
+        seed: int | None = None,
+    ) -> None:
+        """`engine` and `seed` record in the traces how they were found."""
+        self.builder = builder
+        self.findings = findings
+        self.listener = listener
+        self.engine = engine
+        self.seed = seed
+        self.began = monotonic()
+        self.began_cpu = process_time()
+        self.examined = 0  # how many of `findings.found`
+        self.confirmed: set[str] = set()  # the names of the properties
+        self.waiting: list[EarlyViolation] = []  # confirmed, and not yet passed on
+
+    def add(self, violation: EarlyViolation) -> None:
+        """Queue a violation that has been replayed, unless its property already has one."""
+        if self.is_wanted(violation.name):
+            self.confirmed.add(violation.name)
+            self.waiting.append(violation)
+
+    def announce(self, model: Model, is_urgent: bool) -> None:
+        """Pass on what is new and replays on `model`, the latest one of the builder."""
+        is_quiet = (
+            process_time() - self.began_cpu < QUIET_CPU_SECONDS
+            and monotonic() - self.began < QUIET_SECONDS
+        )
+        if is_quiet and not is_urgent:
+            return
+        # A search may check further properties, such as the premises of a scenario's.
+        names = {NO_EXCEPTION, *(prop.name for prop in model.properties)}
+        for finding in self.findings.found[self.examined :]:
+            if finding.name in names and self.is_wanted(finding.name) and not finding.is_witness:
+                self.confirm(finding, model)
+            self.examined += 1
+        if self.waiting:
+            violations = self.waiting
+            self.waiting = []
+            self.listener(violations)
+
+    def is_wanted(self, name: str) -> bool:
+        system = self.builder.system
+        is_required = system.is_required(name) or name in system.selected
+        return is_required and name not in self.confirmed
+
+    def confirm(self, finding: Finding, model: Model) -> None:
+        """Queue the finding if it replays on `model`. Raises ModelError, RebuildModel."""
+        if (moved := finding.moved_to(model)) is None:
+            return
+        # Code that breaks a rule, say by changing a global, may have caused the violation.
+        self.builder.verify()
+        system = self.builder.system
+        try:
+            trace = build_trace(
+                system, model, moved.path, moved.name, engine=self.engine, seed=self.seed
+            )
+        except ReplayMismatch:
+            return
+        self.add(EarlyViolation(finding.name, trace, finding.states))

@@ -1,0 +1,81 @@
+"""Confirm the paths that the searches of a check have recorded, and add them to its result.
+
+`verdicts/findings.py` explains why they are recorded.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from roamcheck.checker.core.traces.trace import TraceSource
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError
+from roamcheck.checker.core.verdicts.findings import Finding, Findings
+from roamcheck.checker.core.verdicts.verdict import (
+    Exploration,
+    Reachable,
+    Unknown,
+    Violated,
+    path_of,
+)
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import ModelError, ReplayMismatch
+
+from .replay import build_trace
+
+
+def with_findings(
+    exploration: Exploration, findings: Findings, system: TraceSource, model: Model
+) -> Exploration:
+    """Return the exploration of `model` with every recorded path that is better than its own."""
+    verdicts = dict(exploration.verdicts)
+    not_shortest = set(exploration.not_shortest)
+    for finding in sorted(findings.found, key=lambda f: (f.path.length, not f.is_shortest)):
+        name = finding.name
+        # A search may check further properties, such as the premises of a scenario's.
+        if name not in verdicts and name != NO_EXCEPTION:
+            continue
+        if name in verdicts and (own := path_of(verdicts[name])) is not None:
+            rank = (finding.path.length, not finding.is_shortest)
+            if (own.length, name in not_shortest) <= rank:
+                continue
+        if (confirmed := confirm(finding, system, model)) is None:
+            continue
+        verdicts[name] = (Reachable if confirmed.is_witness else Violated)(confirmed.path)
+        if confirmed.is_shortest:
+            not_shortest.discard(name)
+        else:
+            not_shortest.add(name)
+    return replace(exploration, verdicts=verdicts, not_shortest=frozenset(not_shortest))
+
+
+def confirm(finding: Finding, system: TraceSource, model: Model) -> Finding | None:
+    """Return the finding as a path through `model`, or None if it does not replay there."""
+    if (moved := finding.moved_to(model)) is None:
+        return None
+    try:
+        build_trace(system, model, moved.path, moved.name, engine="")
+    except ReplayMismatch:
+        return None
+    return moved
+
+
+def aborted_search(findings: Findings, model: Model) -> Exploration:
+    """Return a stand-in for the result of a search that an error or Ctrl-C has aborted."""
+    unfinished = Unknown("the search did not finish")
+    return Exploration(
+        counts=findings.counts,
+        verdicts={prop.name: unfinished for prop in model.properties},
+        complete=False,
+        interrupted=False,
+        seconds=0.0,
+        steps_by_action={},
+    )
+
+
+def casts_doubt(cause: BaseException) -> bool:
+    """Return whether the cause of an abort may also have produced the paths found before.
+
+    A model that breaks a rule, say by changing a global, may have corrupted the memoized steps, and
+    a replay would not show that.
+    """
+    return isinstance(cause, ModelError) and not isinstance(cause, UserCodeError)

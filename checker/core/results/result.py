@@ -1,0 +1,504 @@
+"""`Result`: the verdicts, traces and statistics of a check or search, for any kind of input."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+from typing import Any, Self, TypeAlias
+
+from roamcheck.checker.core.support.html import html_details, html_table
+from roamcheck.checker.core.support.text import format_table, text_width, wrap_lines
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.audit_report import Audit
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error, original
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.unreached import (
+    Caveat,
+    CaveatForGoals,
+    DroppedDial,
+    Unreached,
+    unreached_lines,
+)
+from roamcheck.checker.core.verdicts.verdict import (
+    Holds,
+    HoldsWithin,
+    Mistimed,
+    NotApplicable,
+    Reachable,
+    Unknown,
+    Unreachable,
+    Verdict,
+    Violated,
+)
+from roamcheck.model.compiler.properties import function_label
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import UsageError
+
+PropertyName: TypeAlias = str | Callable[..., Any]  # a name, or the property's function
+
+STATUSES: dict[type, str] = {
+    Holds: "holds",
+    Violated: "violated",
+    HoldsWithin: "holds-within",
+    Unknown: "unknown",
+    Mistimed: "unknown",
+    NotApplicable: "not-applicable",
+    Reachable: "comes-about",
+    Unreachable: "never",
+}
+DISPLAYED = {"comes-about": "reachable", "never": "unreachable", "holds-within": "undecided"}
+OUTCOMES = {
+    ExitCode.HOLDS: "PASSED",
+    ExitCode.VIOLATED: "FAILED",
+    ExitCode.UNDECIDED: "UNDECIDED",
+    ExitCode.DISAGREES: "ERROR",
+    ExitCode.INTERRUPTED: "INTERRUPTED",
+}
+NOT_STRICT = "would fail --strict"
+# What the summary line counts, the worst first.
+TALLIES = (
+    "violated",
+    "unreachable",
+    "undecided",
+    "hold",
+    "hold vacuously",
+    "reachable",
+    "violated but not promised",
+)
+COLUMNS = ("property", "verdict", "length", "details")
+
+
+def property_name(name: PropertyName) -> str:
+    return name if isinstance(name, str) else function_label(name)
+
+
+def display_outcome(code: ExitCode, passes_strict: bool) -> str:
+    """Return the answer in a summary line. It is a bare PASSED only if strict mode agrees."""
+    is_doubtful = code is ExitCode.HOLDS and not passes_strict
+    return f"{OUTCOMES[code]}, but {NOT_STRICT}" if is_doubtful else OUTCOMES[code]
+
+
+def display_status(status: str) -> str:
+    """Return the spelling in text output of a verdict's JSON name."""
+    return DISPLAYED.get(status, status)
+
+
+@dataclass(frozen=True, slots=True)
+class Discovery:
+    """How a sampling search found a trace."""
+
+    example: int  # the number of the execution, from 1
+    length: int  # before shrinking
+    shortest: int | None = None  # the minimum length, if a breadth-first search established it
+
+
+@dataclass(frozen=True, repr=False)
+class PropertyResult:
+    """The result for one property."""
+
+    verdict: Verdict
+    trace: Trace | None = None  # a counterexample, or the path to a `sometimes` goal
+    shortest: bool = False  # True only if the engine guarantees it
+    required: bool = True  # whether it affects the exit code
+    discovery: Discovery | None = None
+    bounds: str | None = None  # `Stats.bounds`, if they limit this verdict
+    excludes_exceptions: bool = False  # it covers no execution beyond a step that raises
+
+    @property
+    def bounded(self) -> bool:
+        """Whether the verdict covers only the states inside `bounds`."""
+        return self.bounds is not None
+
+    @property
+    def capacity_note(self) -> str | None:
+        """The scope of the verdict, if a queue exceeded the network's `capacity`."""
+        if self.bounds is None or "capacity=" not in self.bounds:
+            return None
+        # Move "(exceeded on ...)" to the end, after the other bounds.
+        bounds = re.sub(r" \((exceeded on .*)\)(.*)", r"\2; \1", self.bounds)
+        return f"{'no violation' if self.ok else 'not reached'} in runs that stay within {bounds}"
+
+    @property
+    def failure(self) -> StepFailure | None:
+        """The exception in which the trace ends, if any."""
+        if self.trace and self.trace.steps and (error := self.trace.steps[-1].error) is not None:
+            return StepFailure(original(error), self.trace)
+        return None
+
+    @property
+    def status(self) -> str:
+        """The verdict as JSON names it, such as "holds" or "violated"."""
+        return STATUSES[type(self.verdict)]
+
+    @property
+    def ok(self) -> bool:
+        """Whether the property holds, or a `sometimes` goal is reachable."""
+        return isinstance(self.verdict, Holds | Reachable)
+
+    @property
+    def failed(self) -> bool:
+        """Whether the property is violated, or a `sometimes` goal is unreachable."""
+        return isinstance(self.verdict, Violated | Unreachable)
+
+    @property
+    def undecided(self) -> bool:
+        return isinstance(self.verdict, HoldsWithin | Unknown)
+
+    @property
+    def reason(self) -> str | None:
+        """The violation, the bound, or why the verdict is unknown or vacuous."""
+        match self.verdict:
+            case Violated(counterexample):
+                return str(counterexample.violation)
+            case Holds(text) | HoldsWithin(text) | Unknown(text) | NotApplicable(text):
+                return text
+        return None
+
+    @property
+    def tally(self) -> str:
+        """How the summary line counts this property; see `TALLIES`."""
+        if self.undecided:
+            return "undecided"
+        if self.failed and not self.required:
+            return "violated but not promised"
+        if isinstance(self.verdict, Holds):
+            return "hold vacuously" if self.reason else "hold"
+        return display_status(self.status)
+
+    def doubted(self, why: str) -> PropertyResult:
+        return PropertyResult(Unknown(why), required=self.required)
+
+    def cells(self) -> tuple[str, str, str]:
+        """Return the verdict, the trace's length and the details, as a table shows them."""
+        length = "" if self.trace is None else str(self.trace.length)
+        # A property that holds has a reason only if it holds vacuously.
+        reason = f"but {self.reason}" if self.ok and self.reason else self.reason
+        if self.failed and self.trace is not None:
+            reason = self.trace.violation_line
+        if self.failure is not None and not str(self.failure.error):  # such as a bare `assert`
+            reason = getattr(self.failure.trace.steps[-1].error, "place", reason)
+        details = (
+            reason,
+            self.capacity_note,
+            "excludes executions that raise" * self.excludes_exceptions,
+        )
+        verdict = display_status(self.status) + " (bounded)" * self.bounded
+        return verdict, length, "; ".join(filter(None, details))
+
+    def caption(self) -> str:
+        """Return a title for the trace, such as "a shortest counterexample, 5 steps"."""
+        assert self.trace is not None
+        noun = "witness" if self.ok else "counterexample"
+        length = self.trace.length
+        return f"a {'shortest ' * self.shortest}{noun}, {length} step{'s' * (length != 1)}"
+
+    def to_json(self, path: Path | None = None) -> dict[str, Any]:
+        """Return the property's entry in `--json` output. `path` is where its trace was saved.
+
+        "breach" describes the violation: the part of the property that failed, and the values
+        involved.
+        """
+        trace = self.trace
+        violation = trace.violation if trace is not None and self.failed else None
+        record: dict[str, Any] = {
+            "verdict": self.status,
+            "length": None if trace is None else trace.length,
+            "shortest": None if trace is None else self.shortest,
+            "trace": None if path is None else str(path),
+            "breach": violation
+            and {"conjunct": violation.conjunct, "values": dict(violation.values)},
+            "why": self.reason,
+            "required": self.required,
+            "bounded": self.bounded,
+        }
+        if trace is not None and violation and (tasks := trace.waiting_tasks):
+            record["waiting"] = [*tasks]
+        if self.failure is not None:
+            record["exception"] = str(self.failure)
+        if self.excludes_exceptions:
+            record["excludes_exceptions"] = True
+        if self.ok and self.reason:
+            record["vacuous"] = True
+        if isinstance(self.verdict, HoldsWithin) or self.capacity_note:
+            record["bound"] = self.capacity_note or self.reason
+        if self.discovery is not None:
+            record["found_in_example"] = self.discovery.example
+            record["found_length"] = self.discovery.length
+            record["shortest_length"] = self.discovery.shortest
+        return record
+
+    def __bool__(self) -> bool:
+        return self.ok  # so that `assert result["name"]` cannot pass by accident
+
+    def __repr__(self) -> str:
+        verdict, length, details = self.cells()
+        return f"<{verdict}{length and f' in {length} steps'}{details and f': {details}'}>"
+
+
+@dataclass(frozen=True, slots=True)
+class StepFailure:
+    """An exception in a handler, and the execution that leads to it."""
+
+    error: BaseException
+    trace: Trace
+
+    def __str__(self) -> str:
+        return format_error(self.error)
+
+
+@dataclass(frozen=True, repr=False)
+class Result:
+    """What `check` or `search` found. `result[name]` is the result for one property."""
+
+    system: System
+    engine: str
+    properties: Mapping[str, PropertyResult]
+    stats: Stats = field(default_factory=Stats)
+    model: Model | None = None  # None if the scenario does not apply to the protocol
+    warnings: tuple[str, ...] = ()
+    disagreements: tuple[str, ...] = ()  # counterexamples of an engine that failed to replay
+    uncovered_guards: Mapping[str, list[str]] | None = None  # for `check --counts`
+    unreached: tuple[Unreached, ...] = ()  # known only after a complete search
+    doubt: str | None = None  # why nothing is said to hold; see `doubted`
+    audit: Audit | None = None  # None if nothing holds, or if it was turned off
+
+    def __getitem__(self, key: PropertyName) -> PropertyResult:
+        """Return the result for a property, given its name or function. Raises UsageError.
+
+        The built-in `no_exception` (no handler raises) can always be looked up.
+        """
+        name = self.system.stored_name(property_name(key))
+        if name in self.properties:
+            return self.properties[name]
+        if name == NO_EXCEPTION:  # listed only when violated
+            if self.doubt is not None:
+                return PropertyResult(Unknown(self.doubt))
+            if self.stats.complete:
+                return PropertyResult(Holds(), bounds=self.stats.bounds)
+            return PropertyResult(HoldsWithin(self.stats.extent()))
+        choices = ", ".join(self.properties) or "none: the model has none"
+        raise UsageError(f"unknown property {name!r}; choose from {choices}")
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.properties)
+
+    def __bool__(self) -> bool:
+        return self.ok  # so that `assert check(...)` cannot pass by accident
+
+    @property
+    def verdicts(self) -> dict[str, Verdict]:
+        return {name: prop.verdict for name, prop in self.properties.items()}
+
+    @property
+    def traces(self) -> dict[str, Trace]:
+        return {name: prop.trace for name, prop in self.properties.items() if prop.trace}
+
+    @property
+    def failures(self) -> tuple[StepFailure, ...]:
+        """An exception and its trace for each place that was found to raise."""
+        return tuple(prop.failure for prop in self.properties.values() if prop.failure)
+
+    @property
+    def failure(self) -> StepFailure | None:
+        """The first of `failures`, if there is one."""
+        return next(iter(self.failures), None)
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code of the corresponding command."""
+        required = [prop for prop in self.properties.values() if prop.required]
+        if self.stats.interrupted:
+            return ExitCode.INTERRUPTED
+        if self.disagreements:
+            return ExitCode.DISAGREES
+        if any(prop.failed for prop in required):
+            return ExitCode.VIOLATED
+        # Without a required property, the only question is whether a handler raises.
+        if any(prop.undecided for prop in required or [self[NO_EXCEPTION]]):
+            return ExitCode.UNDECIDED
+        return ExitCode.HOLDS
+
+    @property
+    def ok(self) -> bool:
+        """Whether the model was checked, and no required property is violated or undecided."""
+        return self.exit_code is ExitCode.HOLDS and self.model is not None
+
+    @property
+    def passes_strict(self) -> bool:
+        """Whether the exit code would be 0 in strict mode."""
+        return self.strict().exit_code is ExitCode.HOLDS
+
+    def doubted(self, why: str) -> Result:
+        """Return the result with every `holds` made unknown. Traces are evidence, so they stay."""
+        properties = {
+            name: prop.doubted(why) if isinstance(prop.verdict, Holds) else prop
+            for name, prop in self.properties.items()
+        }
+        return replace(self, properties=properties, doubt=self.doubt or why)
+
+    def strict(self) -> Result:
+        """Return the result without any `holds` that is vacuous, or subject to a known hole."""
+        properties = {
+            name: prop.doubted(f"strict: {prop.reason}") if prop.ok and prop.reason else prop
+            for name, prop in self.properties.items()
+        }
+        if doubt := next((w for w in self.warnings if isinstance(w, CaveatForGoals)), None):
+            goals = [n for n, prop in properties.items() if isinstance(prop.verdict, Reachable)]
+            properties |= {name: properties[name].doubted(f"strict: {doubt}") for name in goals}
+        result = replace(self, properties=properties)
+        caveat = next((text for text in self.warnings if isinstance(text, Caveat)), None)
+        return result if caveat is None else result.doubted(f"strict: {caveat}")
+
+    def to_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
+        """Return the object that `--json` prints. `paths` says where the traces were saved."""
+        described = self.system.describe()
+        # Sweeps show the fault model beside the verdicts, and no warnings.
+        if any(isinstance(warning, DroppedDial) for warning in self.warnings):
+            described["fault_model"].append("dials beyond Network(connections=N) were dropped")
+        return {
+            **described,
+            "digest": self.system.digest(),
+            "engine": self.engine,
+            **self.stats.to_json(),
+            "properties": {
+                name: prop.to_json((paths or {}).get(name))
+                for name, prop in self.properties.items()
+            },
+            "exception": None if self.failure is None else str(self.failure),
+            "warnings": list(self.warnings),
+            "passes_strict": self.passes_strict,
+            "unreached": [asdict(entry) for entry in self.unreached],
+            "audit": None if self.audit is None else self.audit.to_json(),
+        }
+
+    # ---- assertions ------------------------------------------------------------------------------
+
+    def assert_holds(self, *names: PropertyName) -> Self:
+        """Raise AssertionError unless these properties hold; by default, all required ones."""
+        __tracebackhide__ = True
+        if problems := [*filter(None, map(self.why_not_holds, self.names_to_assert(*names)))]:
+            raise AssertionError("\n\n".join(problems))
+        return self
+
+    def assert_violated(self, *names: PropertyName, within: int | None = None) -> Self:
+        """Raise AssertionError unless each property is violated, in at most `within` steps."""
+        __tracebackhide__ = True
+        if not names:
+            raise UsageError("assert_violated() needs at least one property")
+        reasons = (self.why_not_violated(property_name(name), within) for name in names)
+        if problems := [*filter(None, reasons)]:
+            raise AssertionError("\n\n".join(problems))
+        return self
+
+    def names_to_assert(self, *names: PropertyName) -> list[str]:
+        """Return the properties that must hold for an assertion about `names` to pass.
+
+        No names means all required properties that apply. If that leaves none, the selected ones
+        are used, or else `no_exception`. Raises UsageError if nothing could be checked.
+        """
+        if (why := self.system.why_not_applicable()) is not None:
+            raise UsageError(f"{self.system.name}: nothing was checked: {why}")
+        chosen = [*map(property_name, names)] or [
+            name
+            for name, p in self.properties.items()
+            if p.required and p.status != "not-applicable"
+        ]
+        if self.failure is not None:  # the exception is why the others are undecided
+            raising = (name for name in self if self[name].failure)
+            chosen = [*raising, *(name for name in chosen if not self[name].undecided)]
+        return list(dict.fromkeys(chosen or self.system.selected or [NO_EXCEPTION]))
+
+    def why_not_holds(self, name: str) -> str | None:
+        return None if self[name].ok else self.explain(name, "and was expected to hold")
+
+    def why_not_violated(self, name: str, within: int | None) -> str | None:
+        """Return the message of a failed `assert_violated`, or None if it passes.
+
+        `within` is the most steps that the counterexample may have; None allows any number.
+        """
+        prop = self[name]
+        bound = "" if within is None else f" within {within} steps"
+        if not prop.failed:
+            return self.explain(name, f"and was expected to be violated{bound}")
+        if within is None or prop.trace is None or prop.trace.unfolded.length <= within:
+            return None
+        return self.explain(
+            name, f"but not{bound}" if prop.shortest else f"but no trace{bound} was found"
+        )
+
+    def explain(self, name: str, expectation: str) -> str:
+        """Return the message of a failed assertion, with the counterexample if there is one.
+
+        `expectation` continues the sentence about the property `name`, as in "and was expected to
+        hold".
+        """
+        prop = self[name]
+        phrases = {"holds": "holds", "holds-within": "is neither proved nor refuted"}
+        phrase = phrases.get(prop.status, f"is {prop.cells()[0].replace('-', ' ')}")
+        reason = f": {prop.reason}" if prop.reason and prop.trace is None else ""
+        # If an exception left the property undecided, the trace to that exception is shown.
+        shown = self[NO_EXCEPTION] if prop.undecided and self.failure else prop
+        evidence = (
+            [f"{shown.caption()}:", str(shown.trace)]
+            if shown.trace
+            else [*self.stats.summary(), *self.audit_lines()]
+        )
+        return "\n".join(
+            [f"{name} {phrase}, {expectation}{reason}", *self.system.heading(), *evidence]
+        )
+
+    # ---- display ---------------------------------------------------------------------------------
+
+    def summary(self) -> str:
+        """Return the answer in one line: the outcome, the verdicts and the extent of the search."""
+        title = self.system.heading()[0]
+        if self.model is None:
+            return f"{title}: NOT APPLICABLE"
+        counts = Counter(self[name].tally for name in self.properties or [NO_EXCEPTION])
+        tallies = [
+            f"{count} {tally.replace('hold', 'holds') if count == 1 else tally}"
+            for tally in TALLIES
+            if (count := counts[tally])
+        ]
+        verdicts = ", ".join(tallies) or "no property applies"
+        outcome = display_outcome(self.exit_code, self.passes_strict)
+        return f"{title}: {outcome} ({verdicts}); {self.stats.coverage()}"
+
+    def heading(self) -> list[str]:
+        """Return the summary line, followed by what the verdicts assume."""
+        return [self.summary(), *self.system.heading()[1:]]
+
+    def rows(self) -> list[tuple[str, ...]]:
+        """Return a table row for each property, or for `no_exception` if there is none."""
+        return [
+            (self.system.label(name), *self[name].cells())
+            for name in self.properties or [NO_EXCEPTION]
+            if self.model is not None
+        ]
+
+    def footer(self) -> list[str]:
+        why = self.system.why_not_applicable()
+        if why is not None:
+            return [f"not applicable: {why}"]
+        return [*self.stats.summary(), *self.audit_lines(), *unreached_lines(self.unreached)]
+
+    def audit_lines(self) -> list[str]:
+        return [] if self.audit is None else self.audit.lines()
+
+    def __repr__(self) -> str:
+        table = format_table(COLUMNS, self.rows(), text_width())
+        warnings = [f"warning: {warning}" for warning in self.warnings]
+        notes = (line for text in (*self.footer(), *warnings) for line in text.splitlines())
+        return "\n".join([*wrap_lines(self.heading()), *table, *wrap_lines(notes)])
+
+    def _repr_html_(self) -> str:
+        footer = [*self.footer(), *self.warnings]
+        return html_table(self.heading(), COLUMNS, self.rows(), footer) + "".join(
+            html_details(f"{name}: {self[name].caption()}", trace._repr_html_())
+            for name, trace in self.traces.items()
+        )

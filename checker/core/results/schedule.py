@@ -1,0 +1,523 @@
+"""Run the schedule of a stored trace against changed code (`replay --steps-only`).
+
+A *schedule* says who acts in each step: which channel delivers, which node times out, who crashes.
+It leaves out states, and the numbers of outcomes, timers and unordered messages, because an edit
+changes those. Several executions may therefore follow one schedule, and a violation is gone only
+if none of them shows it. `ScheduleSearch` explores them all, closest to the recorded labels first.
+
+A lasso's schedule repeats its cycle without end, so the search looks for cycles among the pairs
+(position in the schedule, state). They may close in a later round than before.
+
+Whatever is reported as a violation passes `with_violation`, like any other counterexample.
+"""
+
+from __future__ import annotations
+
+import builtins
+import re
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from heapq import heappop, heappush
+from typing import Any
+
+from roamcheck.checker.core.liveness.graph import cyclic_sccs
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
+from roamcheck.checker.core.traces.recording import RecordedStep, Recording
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.violations import (
+    ReferenceSpace,
+    find_violations,
+    is_recurrent,
+    why_unfair,
+)
+from roamcheck.checker.core.traces.widened import ImpossibleTiming
+from roamcheck.checker.core.verdicts.exit_code import ExitCode
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS
+from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire
+from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.values.identity import identity
+
+from .replay import Execution, build_trace, with_violation
+
+MAX_STATES = 20_000
+MAX_ROUNDS = 100  # of a cycle that does not close, for example because it increments a counter
+MAX_TOUR_EDGES = 2_000  # a cycle through all edges of an SCC takes quadratic time to build
+NUMBERINGS = ("way", "which", "move")  # the arguments of a step that an edit may renumber
+CAVEAT = "One schedule proves nothing about the others; run `roamcheck check`."
+# These are judged only where an execution has come to rest, or goes on forever.
+FINAL_KINDS = (PropertyKind.QUIESCENT, *LIVENESS_KINDS)
+# A state in which the predicates of these are true can be no part of a violation.
+STATE_KINDS = (PropertyKind.QUIESCENT, PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.RECURRENT)
+
+
+class Status(StrEnum):
+    REMAINS = "remains"
+    RAISES = "raises"  # a handler raises, which the trace did not record
+    GONE = "gone"
+    IMPOSSIBLE = "impossible"
+    UNDECIDED = "undecided"
+    # For a trace without a violation: a witness or a plain execution.
+    REPLAYS = "replays"
+    UNREACHED = "unreached"
+
+
+EXIT_CODES = {
+    Status.GONE: ExitCode.HOLDS,
+    Status.REPLAYS: ExitCode.HOLDS,
+    Status.REMAINS: ExitCode.VIOLATED,
+    Status.RAISES: ExitCode.VIOLATED,
+    Status.UNDECIDED: ExitCode.UNDECIDED,
+    Status.IMPOSSIBLE: ExitCode.DISAGREES,
+    Status.UNREACHED: ExitCode.DISAGREES,
+}
+
+
+@dataclass(frozen=True, repr=False)
+class ScheduleResult:
+    """What became of a stored trace's schedule in the current code."""
+
+    status: Status
+    summary: str
+    property: str | None
+    trace: Trace  # the violation, or else an execution that follows the schedule as far as any
+    details: tuple[str, ...] = ()
+    step: int | None = None  # the recorded step that is no longer possible
+    enabled: tuple[str, ...] = ()  # what can happen in its place
+
+    @builtins.property
+    def exit_code(self) -> ExitCode:
+        return EXIT_CODES[self.status]
+
+    def __bool__(self) -> bool:
+        return self.exit_code is ExitCode.HOLDS  # so that `assert replay(...)` can fail
+
+    def lines(self) -> list[str]:
+        """Return the answer, without the trace."""
+        lines = [self.summary, *self.details]
+        if self.step is not None:
+            lines.append("enabled instead:" if self.enabled else "no step is enabled instead")
+            lines += [f"  {label}" for label in self.enabled]
+        return lines if self.exit_code is ExitCode.VIOLATED else [*lines, CAVEAT]
+
+    def to_json(self) -> dict[str, Any]:
+        return {
+            "status": self.status.value,
+            "property": self.property,
+            "summary": self.summary,
+            "details": list(self.details),
+            "length": self.trace.length,
+            "loop": self.trace.loop_start,
+            "step": self.step,
+            "enabled": list(self.enabled),
+        }
+
+    def __repr__(self) -> str:
+        return "\n".join(self.lines())
+
+
+def replay_schedule(system: System, recording: Recording) -> ScheduleResult:
+    """Follow the recorded schedule in `system`, whatever its states. Raises UsageError."""
+    builder = system.builder()
+    return builder.with_model(lambda model: ScheduleSearch(builder.system, model, recording).run())
+
+
+# ---- which steps of the model a recorded step may stand for --------------------------------------
+
+
+@dataclass(frozen=True, slots=True)
+class Turn:
+    """One position of a schedule."""
+
+    recorded: RecordedStep
+    steps: Sequence[int]  # indices into `model.steps`
+
+
+def turns_of(model: Model, recording: Recording) -> Iterator[Turn]:
+    tick = next((i for i, step in reversed([*enumerate(model.steps)]) if is_tick(step)), None)
+    for recorded in recording.steps:
+        if tick is not None:
+            yield from [Turn(recorded, [tick])] * recorded.ticks
+        seconds = dict(recorded.arguments).get("seconds", "")
+        if tick is not None and recorded.kind == "tick" and re.fullmatch(r"[\d.e-]+", seconds):
+            # New durations may need a finer tick, and then several cover the same time.
+            count = max(1, round(float(seconds) / tick_seconds(model.steps[tick])))
+            yield from [Turn(recorded, [tick])] * count
+        else:
+            yield Turn(recorded, matching_steps(model, recording, recorded))
+
+
+def matching_steps(model: Model, recording: Recording, recorded: RecordedStep) -> list[int]:
+    """Return the steps in which the same parties do the same thing as in the recorded one."""
+    wanted = without(recorded.arguments, NUMBERINGS)
+    alike = {i: step for i, step in enumerate(model.steps) if step.action == recorded.kind}
+    same = [i for i, step in alike.items() if without(step.arguments, NUMBERINGS) == wanted]
+    same = same or recording.steps_with_legacy_label(model, recorded)
+    if same or "message" not in wanted:
+        return same
+    # An injected message is part of its step's label, and its fields may have changed. Those that
+    # share the most words with the recorded one stand for it.
+    ignored = (*NUMBERINGS, "message")
+    shared = {
+        i: len(words(dict(step.arguments).get("message", "")) & words(wanted["message"]))
+        for i, step in alike.items()
+        if without(step.arguments, ignored) == without(recorded.arguments, ignored)
+    }
+    most = max(shared.values(), default=0)
+    return [i for i, count in shared.items() if count == most > 0]
+
+
+def without(arguments: Iterable[tuple[str, str]], names: Sequence[str]) -> dict[str, str]:
+    return {name: value for name, value in arguments if name not in names}
+
+
+def words(text: str) -> set[str]:
+    return set(re.findall(r"\w+", text))
+
+
+def label(action: str, arguments: Iterable[tuple[str, str]]) -> str:
+    return f"{action}({', '.join(without(arguments, NUMBERINGS).values())})"
+
+
+# ---- the search ----------------------------------------------------------------------------------
+
+
+@dataclass(slots=True, eq=False)
+class Point:
+    """A state at a position of the schedule, with the first path that has reached it."""
+
+    state: State
+    position: int  # of the next turn; the number of turns once a finite schedule has ended
+    awaited: tuple[bool, ...]  # for each pair of a `leads_to`: whether its goal is still due
+    parent: Point | None = None
+    step: int = 0  # from the parent; without one, the index of the initial state
+    depth: int = 0
+    deviations: int = 0  # how many steps of the path differ from the recorded labels
+    edges: list[tuple[int, int]] = field(default_factory=list)  # step, and the target's number
+
+    def path(self) -> list[Point]:
+        points = [self]
+        while (parent := points[-1].parent) is not None:
+            points.append(parent)
+        return points[::-1]
+
+
+Walk = Sequence[tuple[int, Point]]  # steps, each with the point that it leads to
+
+
+class ScheduleSearch:
+    """Explores the executions of one build of a model that follow a recorded schedule."""
+
+    def __init__(self, system: System, model: Model, recording: Recording) -> None:
+        self.system = system
+        self.model = model
+        self.header = header = recording.header
+        self.space = ReferenceSpace(model)
+        self.prop = next((p for p in model.properties if p.name == header.property), None)
+        if self.prop is None and header.property not in (None, NO_EXCEPTION):
+            known = ", ".join(prop.name for prop in model.properties) or "none"
+            raise UsageError(
+                f"the trace is about {header.property}, but the model has no such property;"
+                f" it has {known}"
+            )
+        self.kind = self.prop and self.prop.kind
+        self.turns = [*turns_of(model, recording)]
+        self.loop = header.loop and sum(t.recorded.number <= header.loop for t in self.turns)
+        self.points: list[Point] = []
+        self.numbers: dict[Hashable, int] = {}  # positions in `points`
+        self.queue: list[tuple[int, int]] = []  # a heap of (deviations, number)
+        self.failure: Execution | None = None  # the first one in which a handler raises
+        self.doubt: str | None = None  # why the absence of a violation would mean nothing
+        self.unfairness: str | None = None  # why a cycle that still closes is no violation
+
+    def run(self) -> ScheduleResult:
+        try:
+            return self.judge()
+        except ImpossibleTiming as impossible:
+            text = "the schedule is no longer possible in real time"
+            start = self.trace_of(execution(self.points[0]))
+            reason = f"Reason: {impossible.conflict}."
+            return self.result(Status.IMPOSSIBLE, text, start, reason)
+
+    def judge(self) -> ScheduleResult:
+        if (trace := self.explore() or self.violating_cycle()) is not None:
+            return self.remains(trace)
+        if self.failure is not None:
+            trace = self.trace_of(self.failure, NO_EXCEPTION)
+            error = trace.steps[-1].error
+            assert error is not None
+            return self.result(
+                Status.RAISES, f"step {trace.length} now raises {summarize(error)}", trace
+            )
+        if not self.points:
+            raise UsageError(f"{self.system.name} has no initial state")
+        # Of equally long paths, `max` returns the first, which is the closest to the recorded one.
+        last = max(self.points, key=lambda point: min(point.depth, len(self.turns)))
+        trace = self.trace_of(execution(last))
+        if self.doubt is not None:
+            return self.result(Status.UNDECIDED, self.doubt, trace)
+        # The last step may lead back to a known point, and so end no path of its own.
+        reached = max(point.depth + bool(point.edges) for point in self.points)
+        return self.impossible(last, trace) if reached < len(self.turns) else self.gone(trace)
+
+    def explore(self) -> Trace | None:
+        """Visit the points until one shows the violation, and return its trace."""
+        for index, state in enumerate(self.model.initial_states):
+            deviations = int(index != self.header.initial)
+            start = Point(state, 0, self.awaited(state, ()), step=index, deviations=deviations)
+            self.add(start)
+            if (trace := self.violation_at(start)) is not None:
+                return trace
+        while self.queue:
+            if len(self.points) > MAX_STATES:
+                self.doubt = f"no violation in the first {MAX_STATES:,} states of this schedule"
+                return None
+            point = self.points[heappop(self.queue)[1]]
+            if self.loop is not None and self.rounds(point) >= MAX_ROUNDS:
+                self.doubt = (
+                    f"the cycle can still be taken {MAX_ROUNDS} times, but no state repeats"
+                )
+                continue
+            for successor in self.successors(point):
+                number = self.add(successor)
+                point.edges.append((successor.step, number))
+                trace = self.violation_at(successor) or self.closed_at(successor, number)
+                if trace is not None:
+                    return trace
+            if self.failure is not None and self.header.property == NO_EXCEPTION:
+                return self.trace_of(self.failure, NO_EXCEPTION)
+        return None
+
+    def add(self, point: Point) -> int:
+        """Return the number of the point, and queue it if it is new."""
+        key = point.position, identity(point.state), point.awaited
+        if key not in self.numbers:
+            self.numbers[key] = len(self.points)
+            heappush(self.queue, (point.deviations, len(self.points)))
+            self.points.append(point)
+        return self.numbers[key]
+
+    def rounds(self, point: Point) -> int:
+        assert self.loop is not None
+        return (point.depth - self.loop) // (len(self.turns) - self.loop)
+
+    def successors(self, point: Point) -> Iterator[Point]:
+        if point.position < len(self.turns):
+            turn = self.turns[point.position]
+            steps = turn.steps
+            recorded = dict(turn.recorded.arguments)
+            position = point.position + 1
+            if position == len(self.turns) and self.loop is not None:
+                position = self.loop
+        else:
+            steps = self.further_steps(point)
+            recorded = None
+            position = point.position
+        for index in steps:
+            step = self.model.steps[index]
+            after = self.take(point, index)
+            if after is not None:
+                yield Point(
+                    after,
+                    position,
+                    self.awaited(after, point.awaited),
+                    parent=point,
+                    step=index,
+                    depth=point.depth + 1,
+                    deviations=point.deviations + (dict(step.arguments) != recorded),
+                )
+
+    def further_steps(self, point: Point) -> list[int]:
+        """Return the steps that may follow the end of the schedule.
+
+        Changed code may have work left there, such as one more message. That alone must not make
+        a violation at rest disappear, so the execution goes on, without any further fault.
+        """
+        if self.kind not in FINAL_KINDS:
+            return []
+
+        def is_due(step: Step) -> bool:
+            is_safety = self.kind is PropertyKind.QUIESCENT
+            return step.kind.is_node_step if is_safety else step.kind.is_fair
+
+        return [index for index, step in enumerate(self.model.steps) if is_due(step)]
+
+    def take(self, point: Point, index: int) -> State | None:
+        """Return the state after a step. None if it is disabled, or raises, which is recorded."""
+        try:
+            after = fire(self.model, self.model.steps[index], point.state)
+        except Exception as error:
+            if not is_handler_failure(self.model, error):
+                raise
+            self.failure = self.failure or execution(point, [index])
+            return None
+        return None if isinstance(after, Disabled) else after
+
+    # ---- the property ----------------------------------------------------------------------------
+
+    def awaited(self, state: State, before: tuple[bool, ...]) -> tuple[bool, ...]:
+        """Return `Point.awaited` for a state, given that of its predecessor."""
+        if self.prop is None or self.kind is not PropertyKind.LEADS_TO:
+            return ()
+        # The predicates alternate: premise, goal. `evaluate` returns None if one is true.
+        is_true = [self.space.evaluate(p, state) is None for p in self.prop.predicates]
+        return tuple(
+            (is_true[2 * pair] or any(before[pair : pair + 1])) and not is_true[2 * pair + 1]
+            for pair in range(len(is_true) // 2)
+        )
+
+    def is_suspect(self, point: Point) -> bool:
+        """Return False if the property cannot be violated by staying in, or returning to, here."""
+        if self.prop is None:
+            return False
+        if self.kind is PropertyKind.LEADS_TO:
+            return any(point.awaited)
+        return self.kind not in STATE_KINDS or bool(self.space.failing(self.prop, point.state))
+
+    def violation_at(self, point: Point) -> Trace | None:
+        return self.confirmed(point, ()) if self.is_suspect(point) else None
+
+    def closed_at(self, point: Point, number: int) -> Trace | None:
+        """Return the lasso, if `point` repeats one on its own path and that is a violation."""
+        known = self.points[number]
+        if known is point or known not in (path := point.path()):
+            return None
+        return self.confirmed(known, [(later.step, later) for later in path[known.depth + 1 :]])
+
+    def confirmed(self, end: Point, cycle: Walk) -> Trace | None:
+        """Return the trace of the path to `end` and then round `cycle`, if it is a violation."""
+        if self.prop is None:
+            return None
+        path = execution(end, [step for step, _ in cycle])
+        states = [point.state for point in (*end.path(), *(point for _, point in cycle))]
+        loop = end.depth if cycle else None
+        if isinstance(find_violations(self.space, self.prop, path.steps, states, loop), str):
+            return None
+        if not is_recurrent(self.model, self.prop, states):
+            return None
+        try:
+            return with_violation(self.trace_of(path), self.prop.name, loop, self.header.violation)
+        except ImpossibleTiming:
+            # Another path to the same points may have real times, and is not explored.
+            self.doubt = "only widened durations let these steps violate the property"
+            return None
+
+    def violating_cycle(self) -> Trace | None:
+        """Look for a violation among the cycles that combine several outcomes of a step."""
+        if self.kind not in LIVENESS_KINDS:
+            return None
+        points = self.points
+        for scc in cyclic_sccs(range(len(points)), lambda n: [t for _, t in points[n].edges]):
+            if not any(self.is_suspect(points[number]) for number in scc):
+                continue
+            edges = [(n, step, t) for n in sorted(scc) for step, t in points[n].edges if t in scc]
+            if len(edges) <= MAX_TOUR_EDGES:
+                start = points[min(scc)]
+                cycle = self.tour(edges)
+                if (trace := self.confirmed(start, cycle)) is not None:
+                    return trace
+                steps = [step for step, _ in cycle]
+                states = [start.state, *(point.state for _, point in cycle[:-1])]
+                unfairness = why_unfair(self.space, steps, states)
+                self.unfairness = self.unfairness or unfairness
+                # A step that the tour starves is starved by each of its cycles. But a cycle that
+                # avoids one of its losses or goals may be a violation, although the tour is none.
+                has_loss = any(self.space.fairness.is_loss[step] for step in steps)
+                if len(edges) == len(scc) or (unfairness and not has_loss):
+                    continue
+            self.doubt = "the schedule allows too many cycles to tell whether one is a violation"
+        return None
+
+    def tour(self, edges: Sequence[tuple[int, int, int]]) -> Walk:
+        """Return a cycle through all (source, step, target) edges of an SCC, from the first."""
+        untaken = set(edges)
+        start = here = edges[0][0]
+        inside = {source for source, _, _ in edges}
+        walk: list[tuple[int, Point]] = []
+        while untaken or here != start:
+            # Breadth first, to the nearest edge that is still missing, or else back to the start.
+            routes: dict[int, list[tuple[int, int, int]]] = {here: []}
+            queue = [here]
+            route = None
+            while route is None:
+                source = queue.pop(0)
+                for step, target in self.points[source].edges:
+                    edge = source, step, target
+                    if edge in untaken or (not untaken and target == start):
+                        route = [*routes[source], edge]
+                        break
+                    if target in inside and target not in routes:
+                        routes[target] = [*routes[source], edge]
+                        queue.append(target)
+            untaken.difference_update(route)
+            walk += [(step, self.points[target]) for _, step, target in route]
+            here = route[-1][2]
+        return walk
+
+    # ---- results ---------------------------------------------------------------------------------
+
+    def trace_of(self, path: Execution, name: str | None = None) -> Trace:
+        return build_trace(self.system, self.model, path, name, engine="replay")
+
+    def result(self, status: Status, text: str, trace: Trace, *details: str) -> ScheduleResult:
+        summary = f"{status.upper()}: {text}"
+        return ScheduleResult(status, summary, self.header.property, trace, details)
+
+    def remains(self, trace: Trace) -> ScheduleResult:
+        recorded = self.header.length if trace.is_widened else len(self.turns)
+        extra = trace.length - recorded
+        if trace.loop_start is not None:
+            where = f"by the cycle of steps {trace.loop_start + 1}–{trace.length}"
+        elif extra < 0:
+            where = f"already after {trace.length} of the {count_steps(recorded)}"
+        elif extra > 0 and self.loop is None:
+            where = f"after the recorded steps and {extra} more"
+        else:
+            where = f"after {count_steps(trace.length)}"
+        if trace.is_witness:
+            return self.result(Status.REPLAYS, f"{trace.property} is still reached {where}", trace)
+        return self.result(Status.REMAINS, f"{trace.property} is still violated {where}", trace)
+
+    def gone(self, trace: Trace) -> ScheduleResult:
+        name = self.header.property
+        steps = count_steps(self.header.length)
+        if name is None:
+            return self.result(Status.REPLAYS, f"the schedule of {steps} is possible", trace)
+        if self.kind is PropertyKind.REACHABILITY:
+            return self.result(Status.UNREACHED, f"these {steps} no longer reach {name}", trace)
+        details = []
+        if self.unfairness is not None:
+            details.append(f"There is still a cycle, but {self.unfairness}.")
+        elif self.loop is not None:
+            details.append("The cycle cannot repeat forever, or no longer violates the property.")
+        text = f"{name} is not violated by any outcome of these {steps}"
+        return self.result(Status.GONE, text, trace, *details)
+
+    def impossible(self, last: Point, trace: Trace) -> ScheduleResult:
+        turn = self.turns[last.position]
+        recorded = turn.recorded
+        reason = "The model has no such step."
+        if turn.steps:
+            disabled = fire(self.model, self.model.steps[turn.steps[0]], last.state)
+            assert isinstance(disabled, Disabled)
+            reason = f"Its condition is not met: {disabled.guard}."
+        text = (
+            f"step {recorded.number} of {self.header.length},"
+            f" {label(recorded.kind, recorded.arguments)}, is no longer possible"
+        )
+        steps = (self.model.steps[index] for index in self.space.enabled(last.state))
+        enabled = dict.fromkeys(label(step.action, step.arguments) for step in steps)
+        result = self.result(Status.IMPOSSIBLE, text, trace, reason)
+        return replace(result, step=recorded.number, enabled=tuple(enabled))
+
+
+def execution(end: Point, more: Iterable[int] = ()) -> Execution:
+    """Return the path to a point, followed by the steps `more`."""
+    start, *rest = end.path()
+    return Execution((*(point.step for point in rest), *more), initial=start.step)
+
+
+def count_steps(count: int) -> str:
+    return f"{count} step{'s' * (count != 1)}"

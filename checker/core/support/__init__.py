@@ -1,0 +1,1 @@
+"""What all parts of the checker need: options, text, interrupts and memory."""

@@ -1,0 +1,1 @@
+"""The interfaces behind which a network and a scenario look alike."""

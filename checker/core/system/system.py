@@ -1,0 +1,366 @@
+"""`System`: a model with all its settings, independent of the kind of input it came from.
+
+`loader.load` returns a `NetworkSystem` or a `ScenarioSystem`, and all other code uses the
+interfaces here. A system is an immutable description. It hands out three roles:
+
+* a `ModelBuilder` compiles it, and holds whatever the searches of one command learn;
+* `TraceFiles` names and encodes its traces;
+* a `Deployment` runs its nodes over sockets.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass, field, replace
+from hashlib import sha256
+from random import Random
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
+
+from roamcheck.checker.core.audit.lockstep import SEED, Claims, Lockstep
+from roamcheck.checker.core.live.executor import Executor
+from roamcheck.checker.core.traces.trace import Presenter, TraceFiles
+from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.verdict import Exploration, Verdict
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.interface import Measure, Model
+from roamcheck.nodes.errors import RebuildModel
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+    from roamcheck.model.runtime.log import NodeConfig
+
+T = TypeVar("T")
+
+# Every JSON result has all of these keys; those that do not apply to its input are null.
+DESCRIPTION_KEYS = (
+    "scenario",
+    "network",
+    "file",
+    "set",
+    "protocol",
+    "readings",
+    "world",
+    "assumptions",
+)
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class System(ABC):
+    """A network or scenario that is ready to be checked. Create one with `roamcheck.load`."""
+
+    file: str | None = None  # the target as the user wrote it
+    selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
+    # The limits that its model is built with at first; see `ModelBuilder`. Step indices and the
+    # state layout depend on them, so a result or trace refers to a system with its own limits.
+    branch_limits: Mapping[str, int] = field(default_factory=dict, compare=False)
+
+    default_max_states: ClassVar[int | None] = None
+
+    # ---- identity --------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def name(self) -> str: ...
+
+    @property
+    @abstractmethod
+    def world(self) -> str:
+        """Either "real" or "ideal"."""
+
+    @abstractmethod
+    def settings(self) -> dict[str, Any]:
+        """Return the parameters and options that the verdicts depend on, as JSON."""
+
+    @abstractmethod
+    def sources(self) -> Mapping[str, str] | None:
+        """Return the SHA-256 of each source of the model, or None if the sources are unknown."""
+
+    @abstractmethod
+    def heading(self) -> list[str]:
+        """Return a line that names the model, then the lines that state its assumptions."""
+
+    def fault_model(self) -> list[str]:
+        """Return the phrases that state the assumed faults. A search may refine the tick."""
+        return []
+
+    def fault_model_lines(self) -> list[str]:
+        """Return the part of the heading that states the fault model."""
+        return []
+
+    def symmetry_notes(self) -> list[str]:
+        """Return the line that says why a declared symmetry is not used, if that is so."""
+        return []
+
+    def source_files(self) -> list[str]:
+        """Return the paths of the user's files from which the model was loaded."""
+        return [self.file] if self.file and os.path.isfile(self.file) else []
+
+    def describe(self) -> dict[str, Any]:
+        """Return the model's name, file, settings and fault model, as JSON."""
+        return {
+            **dict.fromkeys(DESCRIPTION_KEYS),
+            "file": self.file,
+            **self.settings(),
+            "fault_model": self.fault_model() or None,
+        }
+
+    def digest(self) -> str | None:
+        """Return a hash of the settings and sources, or None if the sources are unknown."""
+        sources = self.sources()
+        return None if sources is None else json_digest([self.settings(), sources])
+
+    def require_shippable(self) -> None:
+        """Raise UsageError if a pickled copy would run other code than this process does."""
+        return
+
+    def refuse_programs(self, feature: str, advice: str) -> None:
+        """Raise UsageError if a node is a `Program`, which `feature` cannot take."""
+        return
+
+    def __repr__(self) -> str:
+        return f"<System {'; '.join(self.heading())}>"
+
+    # ---- properties ------------------------------------------------------------------------------
+
+    def why_not_applicable(self) -> str | None:
+        """Return why there is no model to check, or None."""
+        return None
+
+    def is_required(self, name: str) -> bool:
+        """Return whether a property affects the exit code even if it was not selected."""
+        return True
+
+    def stored_name(self, name: str) -> str:
+        """Return the name that results, JSON and traces use for what a user calls `name`."""
+        return name
+
+    def label(self, name: str) -> str:
+        """Return the property's name as tables show it."""
+        return name if self.is_required(name) else f"{name} (not promised)"
+
+    # ---- derived systems -------------------------------------------------------------------------
+
+    @abstractmethod
+    def select(self, properties: Sequence[str]) -> Self:
+        """Return the system restricted to `properties`; unchanged if there are none."""
+
+    def with_all_properties(self) -> Self:
+        """Undo `select`."""
+        return replace(self, selected=())
+
+    def with_branch_limits(self, at_least: Mapping[str, int]) -> Self:
+        """Return the system with each of these limits raised to the given value.
+
+        A branch limit is the number of outcomes that the model provides for one kind of step. It is
+        1 unless listed. No limit is lowered.
+        """
+        raised = {key: max(n, self.branch_limits.get(key, 1)) for key, n in at_least.items()}
+        return replace(self, branch_limits={**self.branch_limits, **raised})
+
+    def without_capacity(self) -> Self:
+        """Return the system with unbounded queues, for commands that follow single executions."""
+        return self
+
+    @abstractmethod
+    def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
+        """Return the system in which any next message of a channel may be lost, without a budget.
+
+        `keys` are those of `Network.losses`, and None covers all channels. Raises UsageError if
+        the model has a feature for which no probability can be computed.
+        """
+
+    @abstractmethod
+    def on_sockets(self) -> Self:
+        """Return the system under the assumptions that hold for TCP."""
+
+    # ---- roles -----------------------------------------------------------------------------------
+
+    def imports(self) -> AbstractContextManager[object]:
+        """Return the context in which the model's code finds its own modules."""
+        return nullcontext()
+
+    @abstractmethod
+    def builder(self) -> ModelBuilder:
+        """Return a new builder, which has learned nothing yet."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Return `use(model)`, and forget what was learned. To make a trace, use `builder`."""
+        return self.builder().with_model(use)
+
+    @property
+    @abstractmethod
+    def presenter(self) -> Presenter: ...
+
+    @property
+    @abstractmethod
+    def trace_files(self) -> TraceFiles: ...
+
+    @property
+    @abstractmethod
+    def deployment(self) -> Deployment: ...
+
+
+@dataclass(frozen=True)
+class OtherMeaning:
+    """A `system` in which the property `name` means what it would if `condition` were true."""
+
+    name: str
+    system: System
+    condition: str
+    advice: str
+
+
+class ModelBuilder(ABC):
+    """Compiles a system for one command, and keeps what that command's searches learn about it.
+
+    Some facts about a network show only when its handlers run, such as how many outcomes a step
+    has. A search that meets one raises RebuildModel. The builder then records the fact by
+    replacing `system`, compiles that system, and repeats the search.
+    """
+
+    system: System  # the one that the latest model was built from
+
+    @abstractmethod
+    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+        """As `with_model`, and also pass the mapping of nodes and links to slots."""
+
+    def with_model(self, use: Callable[[Model], T]) -> T:
+        """Return `use(model)`. `use` must let RebuildModel propagate, and may be called again."""
+        return self.with_layout(lambda model, _: use(model))
+
+    def verify(self) -> None:
+        """Finish the deferred checks on which a verdict depends. Raises ModelError, RebuildModel.
+
+        `with_model` does so before it returns.
+        """
+        return
+
+    # ---- choices to make before the first build --------------------------------------------------
+
+    def merge_dict_orders(self, merges: bool) -> None:
+        """Choose whether states of class nodes that differ only in dict order count as one."""
+        return
+
+    def allow_symmetry(self, obstacle: str | None) -> None:
+        """Use the declared symmetry, unless `obstacle` says why the search cannot."""
+        return
+
+    def allow_widening(self) -> None:
+        """Let a timed model round its durations outwards; see `checker/core/refinement.py`."""
+        return
+
+    def record_reach(self) -> None:
+        """Record what the steps reach, for `unreached`."""
+        return
+
+    def count_guards(self) -> None:
+        """Instrument the published algorithms for `uncovered_guards`."""
+        return
+
+    # ---- about the latest model ------------------------------------------------------------------
+
+    def symmetric_model(self, model: Model) -> Model | None:
+        """Return the model prepared for symmetry reduction, if the system uses it."""
+        return None
+
+    def can_exclude(self, error: BaseException) -> bool:
+        """Return whether `ExcludeFailure(error)` would prune steps that the model still has."""
+        return False
+
+    def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Return `verdicts` with the properties that do not apply added."""
+        return dict(verdicts)
+
+    @abstractmethod
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        """Yield the reasons why a verdict may mean less than it seems to; see `Caveat`."""
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        """Yield the code and the faults that a complete search did not exercise."""
+        return iter(())
+
+    def doubts(self) -> Iterator[str]:
+        """Yield those `warnings` that any further call of the user's code may add to."""
+        return iter(())
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        """Yield what else the author of each ambiguous property may have meant."""
+        return iter(())
+
+    def has_skipped_orders(self) -> bool:
+        """Return whether the steps evaluated so far may have outcomes that were not tried."""
+        return False
+
+    def lockstep(
+        self, model: Model, search: MemoizedSearch | None, claims: Claims
+    ) -> Lockstep | None:
+        """Return what audits a search of `model`, or None if there is nothing to compare.
+
+        `search` has the memo tables that were filled in this process, if any. Unless a model has
+        live objects, only those can be audited.
+        """
+        if search is None:
+            return None
+        return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
+
+    def measures(self) -> tuple[Measure, ...]:
+        """Return the state metrics that a guided search maximizes."""
+        return ()
+
+    def uncovered_guards(self) -> dict[str, list[str]] | None:
+        """Return the guards of a published algorithm that were never true, false or reached."""
+        return None
+
+    def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the class nodes use."""
+        return {}
+
+    def library_inputs(self) -> dict[str, str]:
+        """Return `library_hashes` as inputs that a stored search must match to be resumed."""
+        return {f"checksum of {name}": value for name, value in self.library_hashes().items()}
+
+
+class ExcludeFailure(RebuildModel):
+    """Search again without the steps that raise at the same place as `error`."""
+
+    def __init__(self, error: BaseException) -> None:
+        super().__init__(error)
+        self.error = error
+
+
+class Deployment(ABC):
+    """What `run`, `serve` and `validate` need to know about a system."""
+
+    @abstractmethod
+    def node_configs(self, mutant: str | None = None) -> dict[str, NodeConfig]:
+        """Return what each node's process needs. `mutant` is NAME or NAME@NODE."""
+
+    @property
+    @abstractmethod
+    def tolerates_loss(self) -> bool:
+        """Whether `run` may drop messages."""
+
+    @property
+    def subscribers(self) -> tuple[str, ...]:
+        """The nodes whose received events `run` reports."""
+        return ()
+
+    @abstractmethod
+    def allowing_losses(self, count: int) -> System:
+        """Return the system with a budget of at least `count` lost messages."""
+
+    @abstractmethod
+    def log_manifest(self) -> tuple[str, str]:
+        """Return the name and text of the file that identifies the model in a log folder."""
+
+    @abstractmethod
+    def alternatives(self) -> Iterator[tuple[str, System]]:
+        """Yield variants that differ in one assumption, likeliest first, with the difference."""
+
+
+def json_digest(value: object) -> str:
+    return sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()

@@ -1,0 +1,674 @@
+"""`Trace`: one execution of a model, with the violation that it shows.
+
+A trace is built only by executing the model (`replay.py`). Text, diagrams, pages and files are
+all derived from it; a `Presenter` supplies the wording.
+"""
+
+from __future__ import annotations
+
+import builtins
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from textwrap import wrap
+from typing import Any, Protocol
+
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.support.html import html_table
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.checker.core.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
+from roamcheck.checker.core.wording.changes import SlotChange, display_value, is_program
+from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.checker.core.wording.paths import excerpt
+from roamcheck.checker.core.wording.published import message_data, message_kind
+from roamcheck.checker.core.wording.readable import fold, readable
+from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.faults.ticks import is_widened
+from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.text import stable_str
+from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
+from roamcheck.model.network import TERMINATES
+from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.values.snapshot import Snapshot, unpack
+from roamcheck.nodes.violation import Violation
+
+from .connection_names import UNNAMED, ConnectionNames
+from .countdowns import Countdowns
+from .elapsed import format_seconds, is_tick, tick_seconds
+from .fates import TrackedMessage
+from .histories import call_table, history_slots, without_histories
+from .links import LinkSlots
+from .violations import culprits
+
+# Why a lasso violates these kinds of property. The stored violation says only that it is infinite.
+CYCLE_FAILURES = {
+    PropertyKind.EVENTUALLY_ALWAYS: "it is false",
+    PropertyKind.LEADS_TO: "the goal is never reached",
+}
+
+
+HANGS = {
+    *CYCLE_FAILURES,
+    *(PropertyKind.QUIESCENT, PropertyKind.RUN, PropertyKind.RECURRENT, PropertyKind.TERMINATION),
+}
+
+
+def task_lines(task: Mapping[str, Any], prefix: str) -> list[str]:
+    inside = [f"  in {task['inside']}"] if task["inside"] else []
+    return [f"{prefix}{task['task']} {task['text']}", *inside]
+
+
+def for_nodes(names: Sequence[str]) -> str:
+    return f" for {' and '.join(names)}" if names else ""
+
+
+def note_lines(note: str) -> list[str]:
+    return wrap(
+        f"note: {note}",
+        width=80,
+        initial_indent="   ",
+        subsequent_indent=INDENT,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+
+
+def has_programs(state: State) -> bool:
+    return any(map(is_program, state))
+
+
+def live_node(node: Any) -> Any:
+    """Return a fresh object for the snapshot of a class node, and a frozen node as it is."""
+    return node.restore() if isinstance(node, Snapshot) else node
+
+
+@dataclass(frozen=True, slots=True)
+class StateView:
+    """A global state."""
+
+    nodes: Mapping[str, Any]  # by name: the model's own node objects
+    in_flight: tuple[tuple[str, str, Any], ...]  # sender, receiver, message
+
+
+@dataclass(frozen=True, repr=False)
+class TraceStep:
+    """One executed step. If it raised `error`, it is the last step and `after` equals `before`."""
+
+    presenter: Presenter = field(compare=False)
+    model: Model = field(compare=False)
+    number: int  # from 1
+    index: int  # in model.steps
+    consumed: Any  # `message` as states store it: a Packet if it is mutable
+    before: State
+    after: State
+    error: Exception | None = None
+    events: Sequence[Event] = field(default=(), compare=False)  # the handler calls of a network
+    time: float | None = None  # seconds elapsed after the step, in timed mode
+    # In `Trace.merged_steps`: how many ticks, up to `number`, this stands for. It is 0 for a wait
+    # that is only displayed.
+    count: int = 1
+    # The next three are for widened models; see `widened.py`.
+    elapsed: float | None = None  # the seconds since the previous step
+    ticks: tuple[TraceStep, ...] = field(default=(), compare=False)  # those that lead to `before`
+    real_states: tuple[State, State] | None = field(default=None, compare=False)
+    names_before: ConnectionNames = field(default=UNNAMED, compare=False)  # set by `Trace`
+    # If there are programs, `Trace` sets the step before this one; see `wording/programs.py`.
+    previous: TraceStep | None = field(default=None, compare=False)
+    lives: list[Any] = field(default_factory=list, init=False, compare=False)
+
+    @property
+    def names_after(self) -> ConnectionNames:
+        """The trace's names for the tcp connections, with those that this step opens."""
+        return self.names_before.after(self)
+
+    @property
+    def label(self) -> str:
+        """The number as displayed. A wait that is no step of the trace has none."""
+        return str(self.number) if self.count else ""
+
+    @property
+    def displayed_states(self) -> tuple[State, State]:
+        """`before` and `after`. In a widened model, their countdowns are in real time."""
+        return self.real_states or (self.before, self.after)
+
+    @property
+    def message(self) -> Any:
+        """The message, timer or application action that the step consumes, or None."""
+        return unpack(self.consumed)
+
+    @property
+    def step(self) -> Step:
+        """The model's transition."""
+        return self.model.steps[self.index]
+
+    @property
+    def action(self) -> str:
+        """The kind of step, such as "deliver" or "timeout"."""
+        return self.step.action
+
+    @property
+    def arguments(self) -> dict[str, str]:
+        """The step's arguments, such as {"from": "a", "to": "b"}."""
+        return dict(self.step.arguments)
+
+    @property
+    def changes(self) -> Sequence[SlotChange]:
+        """The differences between the states before and after."""
+        return self.presenter.changes(self) if self.error is None else ()
+
+    @property
+    def displayed_changes(self) -> Sequence[SlotChange]:
+        """The step's choices and changes, as text and pages show them."""
+        return self.presenter.displayed_changes(self)
+
+    def __str__(self) -> str:
+        if self.error is None:
+            return self.presenter.headline(self)
+        # The summary is "Type: message"; keep the type.
+        raises = f"raises {summarize(self.error).partition(':')[0]}"
+        # A headline needs the step's input. Without it, name the call or step that raised.
+        if self.consumed is not None:
+            return f"{self.presenter.headline(self)} and {raises}"
+        if headline := self.presenter.failed_headline(self):
+            return f"{headline} and {raises}"
+        return f"{self.error.call if isinstance(self.error, HandlerError) else self.step} {raises}"
+
+    def __repr__(self) -> str:
+        return f"<step {self.number}: {self}>"
+
+
+def with_times(steps: Iterable[TraceStep], start: float = 0.0) -> Iterator[TraceStep]:
+    """Yield consecutive steps with their `time`, if the model is timed."""
+    for step in steps:
+        # Rounding to microseconds keeps floating-point errors from adding up.
+        start = round(start + step.count * tick_seconds(step.step), 6)
+        yield replace(step, time=start) if model_tick(step.model) else step
+
+
+@dataclass(frozen=True, repr=False)
+class Trace:
+    """An execution. With a `loop_start`, `steps[loop_start:]` repeat forever (a lasso)."""
+
+    system: TraceSource
+    model: Model
+    initial_index: int  # in model.initial_states
+    steps: tuple[TraceStep, ...]
+    loop_start: int | None = None
+    property: str | None = None  # None: a plain execution
+    violation: Violation | None = None  # evaluated on these states, never copied from a file
+    engine: str = ""  # what found it
+    seed: int | None = None
+    warnings: tuple[str, ...] = ()
+    period: float | None = None  # in a widened model, the seconds that the cycle takes
+
+    def __post_init__(self) -> None:
+        """Give each step what depends on those before it, such as the names of connections."""
+        if not (LinkSlots.of(self.model).live or self.has_programs):
+            return
+        steps: list[TraceStep] = []
+        for step in self.steps:
+            steps.append(self.following(steps[-1] if steps else None, step))
+        object.__setattr__(self, "steps", tuple(steps))
+
+    def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
+        """Return a step as it reads after one of this trace, or at its start."""
+        names = self.connection_names(0) if previous is None else previous.names_after
+        return replace(step, names_before=names, previous=previous if self.has_programs else None)
+
+    @builtins.property
+    def has_programs(self) -> bool:
+        return has_programs(self.model.initial_states[self.initial_index])
+
+    def connection_names(self, position: int) -> ConnectionNames:
+        """Return the names of the tcp connections after `position` steps."""
+        if position:
+            return self.steps[position - 1].names_after
+        return ConnectionNames.initially(self.model, self.model.initial_states[self.initial_index])
+
+    def slot_lines(self, position: int, slot: int) -> Iterable[str]:
+        """Format one slot of the state after `position` steps in full."""
+        label = self.model.layout.slots[slot].name
+        value = self.displayed_vectors[position][slot]
+        names = self.connection_names(position)
+        holder = LinkSlots.of(self.model).holder(slot)
+
+        def connection_text(number: int) -> str:
+            assert holder is not None
+            # The labels of steps, which the user may type next, have the node's own number.
+            return names.text(*holder, number, always=True)
+
+        tasks = [w for w in self.tasks(position) if w["node"] == label] if is_program(value) else []
+        return [
+            *self.system.presenter.labelled_slot_lines(label, value, connection_text),
+            *(line for task in tasks for line in task_lines(task, "task ")),
+        ]
+
+    def tasks(self, position: int) -> Sequence[Mapping[str, Any]]:
+        """Return where the programs' tasks wait after `position` steps, and for what, as JSON."""
+        return self.system.presenter.tasks(self, position)
+
+    @builtins.property
+    def waiting_tasks(self) -> Sequence[Mapping[str, Any]]:
+        """The tasks at the end of a hang: a violation of liveness, or in a quiescent state."""
+        kinds = [p.kind for p in self.model.properties if p.name == self.property]
+        is_hang = self.violation is not None and not HANGS.isdisjoint(kinds)
+        return self.tasks(self.length) if is_hang else ()
+
+    def waiting_lines(self) -> list[str]:
+        """Return who waits for what in a hang."""
+        lines = [
+            line for task in self.waiting_tasks for line in task_lines(task, f"{task['node']}: ")
+        ]
+        moment = "at the end" if self.loop_start is None else "whenever the cycle begins"
+        return [f"waiting {moment}:", *(f"  {line}" for line in lines)] if lines else []
+
+    @builtins.property
+    def length(self) -> int:
+        """The number of steps."""
+        return len(self.steps)
+
+    @builtins.property
+    def time(self) -> float | None:
+        """The seconds that elapse, or None if the network has no `latency`."""
+        if self.steps:
+            return self.steps[-1].time
+        return 0.0 if model_tick(self.model) else None
+
+    @builtins.property
+    def is_widened(self) -> bool:
+        """Whether the model's durations are widened, so that its ticks do not tell the time."""
+        return is_widened(self.system.branch_limits) and model_tick(self.model) is not None
+
+    @builtins.property
+    def unfolded(self) -> Trace:
+        """The trace with a step for every tick, and so the whole path through the model."""
+        if not any(step.ticks for step in self.steps):
+            return self
+        path = (each for step in self.steps for each in (*step.ticks, step))
+        steps = tuple(replace(s, number=number, ticks=()) for number, s in enumerate(path, 1))
+        prefix = self.steps[: self.loop_start]
+        loop_start = self.loop_start and sum(len(step.ticks) + 1 for step in prefix)
+        return replace(self, steps=steps, loop_start=loop_start)
+
+    @builtins.property
+    def merged_steps(self) -> list[TraceStep]:
+        """The steps as displayed: consecutive ticks become one, unless the cycle starts between.
+
+        In a widened model, a wait comes before each step that is later than the one before it.
+        """
+        merged: list[TraceStep] = []
+        for step in self.steps:
+            if step.elapsed and not is_tick(step.step):
+                merged.append(self.wait_before(step))
+            is_repeat = merged and merged[-1].index == step.index and is_tick(step.step)
+            if is_repeat and merged[-1].number != self.loop_start:
+                merged[-1] = replace(step, before=merged[-1].before, count=merged[-1].count + 1)
+            else:
+                merged.append(step)
+        return merged
+
+    def wait_before(self, step: TraceStep) -> TraceStep:
+        """Return the passing of time that precedes a step, as a tick that counts as no step."""
+        state = step.displayed_states[0]
+        return replace(
+            step,
+            number=step.number - 1,
+            index=len(self.model.steps) - 1,
+            consumed=None,
+            after=step.before,
+            error=None,
+            events=(),
+            count=0,
+            real_states=(state, state),
+        )
+
+    def lines_of(self, number: int) -> list[str]:
+        """Describe a step or the run of ticks that it ends, and any wait that precedes it."""
+        *earlier, step = replace(self, steps=self.steps[:number]).merged_steps
+        waits = [wait for wait in earlier[-1:] if not wait.count]
+        return [line for each in (*waits, step) for line in self.system.presenter.step_lines(each)]
+
+    @builtins.property
+    def cycle_row(self) -> int | None:
+        """The index in `merged_steps` at which the cycle begins."""
+        positions = [step.number - step.count for step in self.merged_steps]
+        return positions.index(self.loop_start) if self.loop_start in positions else None
+
+    @builtins.property
+    def repetition(self) -> str:
+        """The cycle of a lasso in words."""
+        assert self.loop_start is not None
+        period = "" if self.period is None else f", every {format_seconds(self.period)}"
+        return f"steps {self.loop_start + 1}–{self.length} repeat forever{period}"
+
+    @builtins.property
+    def displayed_vectors(self) -> list[State]:
+        """As `vectors`. In a widened model, their countdowns are in real time."""
+        initial = self.model.initial_states[self.initial_index]
+        if self.is_widened:
+            initial = Countdowns(self.model, initial).remaining([0], 0, 0)
+        return [initial, *(step.displayed_states[1] for step in self.steps)]
+
+    @builtins.property
+    def vectors(self) -> list[State]:
+        """The raw state vectors; there is one more than there are steps."""
+        return [self.model.initial_states[self.initial_index], *(s.after for s in self.steps)]
+
+    @builtins.property
+    def states(self) -> tuple[StateView, ...]:
+        """The initial state, then the state after each step. Mutable objects are fresh copies."""
+        queues = LinkSlots.of(self.model).queues
+
+        def view(state: State) -> StateView:
+            nodes = self.system.presenter.nodes(self.model, state)
+            return StateView(
+                {name: live_node(node) for name, node in nodes.items()},
+                tuple(
+                    (u, v, unpack(m)) for (u, v, _), queue in queues(state).items() for m in queue
+                ),
+            )
+
+        with self.system.imports():
+            return tuple(map(view, self.vectors))
+
+    @builtins.property
+    def is_witness(self) -> bool:
+        """Whether the trace reaches a `sometimes` goal, and so is no counterexample."""
+        properties = self.model.properties
+        return any(
+            p.name == self.property and p.kind is PropertyKind.REACHABILITY for p in properties
+        )
+
+    @builtins.property
+    def outcome(self) -> str:
+        """What the trace shows, such as "once is violated"."""
+        is_termination = self.property == self.system.stored_name(TERMINATES)
+        name = TERMINATES if is_termination else self.property
+        return f"{name} is {'reachable' if self.is_witness else 'violated'}"
+
+    @builtins.property
+    def displayed_violation(self) -> Violation | None:
+        """The violation with readable values, and with the nodes for which it occurs.
+
+        A lasso gets the reason why its cycle violates the property.
+        """
+        if self.violation is None:
+            return None
+        shown = without_histories(display_violation(self.violation), self.model)
+        text = shown.conjunct
+        nodes = self.system.presenter.nodes(self.model, self.vectors[-1])
+        names = [name for name, _ in shown.values if name in nodes]
+        prop = next((p for p in self.model.properties if p.name == self.property), None)
+        with self.system.imports():
+            values = self.readable_values(shown)
+            is_lasso = self.loop_start is not None
+            if (
+                prop
+                and prop.kind in CYCLE_FAILURES
+                and (is_lasso or prop.kind is PropertyKind.LEADS_TO)
+            ):
+                start = self.length if self.loop_start is None else self.loop_start
+                names = [n for n in culprits(self.model, prop, self.vectors, start) if n in nodes]
+                failure = CYCLE_FAILURES[prop.kind] + for_nodes(names)
+                text = (
+                    f"{failure} in a cycle that can repeat forever"
+                    if is_lasso
+                    else f"{text}, and {failure}"
+                )
+            elif names and text.replace(" ", "_") == self.property:  # the text would add nothing
+                text = f"it is false{for_nodes(names)}"
+            elif not (
+                self.is_witness or self.violation.describes_failure or self.property == NO_EXCEPTION
+            ):
+                text = f"expected: {text}"  # alone, the condition would read as a success
+        return Violation(text, values)
+
+    def readable_values(self, violation: Violation) -> tuple[tuple[str, str], ...]:
+        """Return the violation's values, with the readable text of each that is a node."""
+        # A step property also shows a node as it was before the last step.
+        states = [self.system.presenter.nodes(self.model, state) for state in self.vectors[-2:]]
+        values = []
+        for name, text in violation.values:
+            nodes = [
+                node
+                for state in reversed(states)
+                for key, node in state.items()
+                if key == name or isinstance(node, Snapshot)
+            ]
+            values.append((name, next((readable(n) for n in nodes if stable_str(n) == text), text)))
+        return tuple(values)
+
+    @builtins.property
+    def violation_line(self) -> str:
+        """The violation on one short line, for a table."""
+        if (violation := self.displayed_violation) is None:
+            return ""
+        first, _, rest = violation.conjunct.strip().partition("\n")
+        values = tuple((name, excerpt(text)) for name, text in violation.values)
+        return f"{first} …" if rest else str(Violation(first, values))
+
+    def call_lines(self) -> list[str]:
+        """Return the table of calls of each `History` that the violation names."""
+        states = self.vectors
+        named = dict(self.violation.values) if self.violation else {}
+        slots = [s for name, s in history_slots(self.model).items() if name in named]
+        return [line for slot in slots for line in call_table(slot, states, self.steps)]
+
+    @builtins.property
+    def notes(self) -> Sequence[str]:
+        """What in a counterexample may be a mistake of the model, rather than of the protocol."""
+        if self.violation is None or self.is_witness:
+            return ()
+        return self.system.presenter.notes(self)
+
+    def conclusion(self) -> list[str]:
+        """Return the lines that state the violation, with its values or traceback."""
+        if (violation := self.displayed_violation) is None:
+            return []
+        error = self.steps[-1].error if self.steps else None
+        first, *rest = violation.conjunct.rstrip("\n").split("\n")
+        return [
+            f"   {self.outcome}: {first}".rstrip(),
+            *(INDENT + line for line in rest),
+            *(
+                INDENT + line
+                for name, text in violation.values
+                for line in fold(f"{name} = {text}")
+            ),
+            *(INDENT + line for line in self.call_lines()),
+            *(INDENT + line for line in self.waiting_lines()),
+            *(user_frames(error) if error is not None else ()),
+            *([INDENT + remark] if (remark := self.system.presenter.recurrence(self)) else ()),
+            *(line for note in self.notes for line in note_lines(note)),
+        ]
+
+    def dumps(self) -> str:
+        """Return the contents of the trace file (JSON Lines)."""
+        return self.system.trace_files.encode(self)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Write the trace file, which `replay` reads."""
+        write_text(Path(path), self.dumps())
+
+    def __repr__(self) -> str:
+        return self.system.presenter.explain(self)
+
+    def _repr_html_(self) -> str:
+        rows = [
+            (s.label, str(s), "\n".join(map(str, s.displayed_changes))) for s in self.merged_steps
+        ]
+        footer = [] if self.loop_start is None else [self.repetition]
+        footer += [line.removeprefix("   ") for line in self.conclusion()]
+        return html_table(self.system.heading(), ("step", "action", "changes"), rows, footer)
+
+
+@dataclass(frozen=True, kw_only=True)
+class TraceFiles:
+    """How a system's traces are named and written."""
+
+    stem: str | None  # the start of their names; None if traces cannot be saved
+    database_name: str  # the model's subfolder in a Hypothesis example database
+    required_target: str | None  # what `replay` and `validate` need; None: files are self-contained
+    encode: Callable[[Trace], str]  # returns the contents of a trace's file
+    required_protocol: str | None = None  # the variant's file, which they need too
+
+
+class TraceSource(Protocol):
+    """The part of a `System` that a trace uses."""
+
+    @property
+    def name(self) -> str: ...
+
+    @property
+    def world(self) -> str: ...
+
+    @property
+    def presenter(self) -> Presenter: ...
+
+    @property
+    def branch_limits(self) -> Mapping[str, int]: ...
+
+    @property
+    def trace_files(self) -> TraceFiles: ...
+
+    def imports(self) -> AbstractContextManager[object]: ...
+
+    def heading(self) -> list[str]: ...
+
+    def stored_name(self, name: str) -> str: ...
+
+
+class Presenter(ABC):
+    """Describes the states and steps of one family of models."""
+
+    @abstractmethod
+    def nodes(self, model: Model, state: State) -> dict[str, Any]:
+        """Return the nodes in `state` by name; a class node is a Snapshot."""
+
+    @abstractmethod
+    def message(self, step: Step, before: State) -> Any:
+        """Return the message or timer that an enabled step consumes, or None."""
+
+    @abstractmethod
+    def headline(self, step: TraceStep) -> str:
+        """Return the step as a sentence."""
+
+    @abstractmethod
+    def changes(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return what the step changed."""
+
+    @abstractmethod
+    def slot_lines(self, value: Value) -> Iterable[str]:
+        """Format the value of one state variable in full."""
+
+    @abstractmethod
+    def messages(self, trace: Trace) -> list[TrackedMessage]:
+        """Return every message of the trace with its fate, in the order of sending."""
+
+    def displayed_changes(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return the step's choices and changes for display. JSON has `changes` instead."""
+        return step.changes
+
+    def choices(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return what the step's calls of `choose` returned."""
+        return ()
+
+    def labelled_slot_lines(
+        self, label: str, value: Value, connection_text: Callable[[int], str] = str
+    ) -> Iterable[str]:
+        """As `slot_lines`, also for a value that only its slot's label explains.
+
+        `connection_text` names a tcp connection by the number that it has in this slot.
+        """
+        return self.slot_lines(value)
+
+    def notes(self, trace: Trace) -> Sequence[str]:
+        """Return the remarks below a counterexample."""
+        return ()
+
+    def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
+        """Return the tasks of programs after `position` steps; see `Trace.tasks`."""
+        return ()
+
+    def task_changes(self, step: TraceStep) -> Sequence[SlotChange]:
+        """Return what a step does to the tasks of programs."""
+        return ()
+
+    def timer_label(self, step: TraceStep) -> str:
+        """Return a few words for a step that advances a program's clock, or resumes its loop."""
+        return ""
+
+    def events(self, step: Step, before: State) -> Sequence[Event]:
+        """Return the handler calls of an enabled step, if the wording depends on them."""
+        return ()
+
+    def failed_input(self, step: Step, before: State, error: Exception) -> Any:
+        """Return what a step that raises consumes, or None to show the handler's call instead."""
+        return None
+
+    def failed_headline(self, step: TraceStep) -> str | None:
+        """Return the sentence for a step that raises, if it is better than the handler's call."""
+        return None
+
+    def description(self, message: Any) -> str | None:
+        """Return the user's own text for a message, if there is one."""
+        return None
+
+    def format_message(self, message: Any) -> str:
+        """Return a message as traces show it."""
+        return self.description(message) or display_value(message)
+
+    def participants(self, trace: Trace) -> list[str]:
+        """Return the lifelines of a sequence diagram."""
+        return [*self.nodes(trace.model, trace.vectors[0])]
+
+    def transmitted(self, step: TraceStep) -> Any:
+        """Return the message that the step takes off a link, or None."""
+        return step.consumed if {"from", "to"} <= step.arguments.keys() else None
+
+    def message_record(self, message: Any) -> Any:
+        """Return a consumed message as `replay --json` prints it."""
+        return message_data(message) if message_kind(message) else display_value(message)
+
+    def is_exported(self, record: object, name: str) -> bool:
+        """Return whether a dataclass field appears in ITF."""
+        return True
+
+    def itf_field(self, record: object, name: str) -> dict[str, Any] | None:
+        """Return a dataclass field in ITF if it needs a special encoding, otherwise None."""
+        return None
+
+    def source_lines(self, step: Step, before: State) -> str:
+        """Return the lines of a published algorithm that the step executes, if there is one."""
+        return ""
+
+    def step_lines(self, step: TraceStep) -> Iterator[str]:
+        """Yield the step's headline and changes."""
+        span = f" (steps {step.number - step.count + 1}–{step.number})" if step.count > 1 else ""
+        yield f"{step.label:>4}  {step}{span}"
+        yield from (f"{INDENT}{change}" for change in step.displayed_changes)
+
+    def recurrence(self, trace: Trace) -> str | None:
+        """Return a remark if the violation recurs although the trace is finite."""
+        return None
+
+    def explain(self, trace: Trace) -> str:
+        """Return the whole trace as text."""
+        return self.join(trace, [self.step_lines(step) for step in trace.merged_steps])
+
+    def join(self, trace: Trace, steps: Sequence[Iterable[str]]) -> str:
+        """Join the text of each step, and add the cycle marker and the conclusion.
+
+        `steps` has the lines of each of `trace.merged_steps`, in which one entry may stand for
+        `count` ticks.
+        """
+        lines: list[str] = []
+        cycle_row = trace.cycle_row
+        for row, step_lines in enumerate(steps):
+            if row == cycle_row:
+                lines.append(f"     ---- cycle: {trace.repetition} ----")
+            lines += step_lines
+        return "\n".join(map(escape_controls, [*lines, *trace.conclusion()]))

@@ -1,0 +1,69 @@
+"""Exceptions in user code: which of them violate `no_exception`, and how they are shown."""
+
+from __future__ import annotations
+
+import traceback
+from pathlib import Path
+
+import roamcheck
+from roamcheck.model.interface import Model
+from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
+from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
+
+PACKAGE_FOLDER = Path(roamcheck.__file__).parent
+PROGRAMS_FOLDER = PACKAGE_FOLDER / "programs"
+SERVER_FOLDER = PACKAGE_FOLDER / "server"
+ASYNCIO_FOLDER = Path(traceback.__file__).with_name("asyncio")  # without importing it
+INDENT = " " * 8
+
+
+class UserCodeError(ModelError):
+    """A property, bound or move raised. Unlike a broken rule, that corrupts no other step."""
+
+
+def is_handler_failure(model: Model, error: BaseException) -> bool:
+    """Return whether `error`, raised by a step, is a protocol bug and not misuse of roamcheck."""
+    # A network's handlers are wrapped, so that their exceptions arrive as HandlerError.
+    if model.is_scenario:  # a scenario calls the protocol's functions directly
+        return not isinstance(error, RoamcheckError | MemoryError)
+    return isinstance(error, HandlerError)
+
+
+def original(error: BaseException) -> BaseException:
+    """Return the exception as the user's code raised it."""
+    return error.error if isinstance(error, HandlerError) else error
+
+
+def summarize(error: BaseException) -> str:
+    """Return the exception's type and message on one line."""
+    name = type(original(error)).__name__
+    message = " ".join(str(original(error)).split())
+    return f"{name}: {message}" if message else name
+
+
+def user_frames(error: BaseException) -> list[str]:
+    """Return an indented line for each distinct traceback frame of the code under test."""
+    lines = []
+    is_in_program = False
+    for frame in traceback.extract_tb(original(error).__traceback__):
+        path = Path(frame.filename)
+        is_in_program |= PROGRAMS_FOLDER in path.parents
+        # The server's code is under test if a program calls it. Otherwise it is what runs a node.
+        if is_shown(path) or (is_in_program and SERVER_FOLDER in path.parents):
+            lines.append(f"{INDENT}{frame.filename}:{frame.lineno} in {frame.name}: {frame.line}")
+    return list(dict.fromkeys(lines))
+
+
+def is_shown(path: Path) -> bool:
+    return not (
+        PACKAGE_FOLDER in path.parents
+        or str(path).startswith("<")
+        or path.parent == ASYNCIO_FOLDER
+        or path.parent.name == "importlib"
+        or path.name in ("contextlib.py", "functools.py")
+    )
+
+
+def format_error(error: BaseException) -> str:
+    """Return the exception's summary, followed by the user's traceback."""
+    return "\n".join([summarize(error), *user_frames(error)])

@@ -1,0 +1,166 @@
+"""`Stats`: how much of the state space a result covers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from roamcheck.checker.core.support.options import SamplingOptions
+from roamcheck.checker.core.support.text import plural
+
+from .diagnosis import Diagnosis
+from .failures import NO_EXCEPTION
+from .verdict import SYMMETRY, Exploration, Growth
+
+
+@dataclass(frozen=True, slots=True)
+class Stats:
+    """The counts and limits of a search."""
+
+    states: int = 0  # distinct states visited
+    transitions: int = 0  # of a sampling search: the steps of all executions
+    depth: int = 0  # of a sampling search: the longest execution
+    quiescent: int = 0
+    unfair_cycles: int = 0
+    complete: bool = True  # whether the search ran to its end
+    interrupted: bool = False
+    stopped: str | None = None  # why it ended early, if the engine knows
+    seconds: float = 0.0
+    reductions: tuple[str, ...] = ()
+    collision_bound: float = 0.0  # on the probability that two states shared a fingerprint
+    bounds: str | None = None  # what pruned steps, if anything did, such as "constraint=small"
+    examples: int = 0  # executions of a sampling search
+    live_examples: int = 0  # those on live objects, of which `states` covers only a few
+    sampling: SamplingOptions | None = None  # None for an exhaustive search
+    transitions_by_action: Mapping[str, int] = field(default_factory=dict, repr=False)
+    unfired: tuple[int, ...] = field(default=(), repr=False)  # steps that were never enabled
+    growth: Growth | None = field(default=None, repr=False)
+    notes: tuple[str, ...] = field(default=(), repr=False)  # further lines of the summary
+    diagnosis: Diagnosis | None = field(default=None, repr=False)  # if a limit stopped a network
+
+    @classmethod
+    def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
+        """Return the statistics of an exhaustive search.
+
+        `bounds` describes the model's state constraints, and is kept only if they pruned something.
+        """
+        counts = exploration.counts
+        return cls(
+            states=counts.states,
+            transitions=counts.transitions,
+            depth=counts.depth,
+            quiescent=counts.quiescent,
+            unfair_cycles=counts.unfair_cycles,
+            complete=exploration.complete,
+            interrupted=exploration.interrupted,
+            stopped=exploration.stopped,
+            seconds=exploration.seconds,
+            reductions=exploration.reductions,
+            collision_bound=exploration.collision_bound,
+            transitions_by_action=exploration.steps_by_action,
+            bounds=bounds if exploration.bounded else None,
+            unfired=exploration.unfired,
+            growth=exploration.growth,
+            notes=exploration.notes,
+        )
+
+    @property
+    def bounded(self) -> bool:
+        """Whether a state constraint, such as `constraint` or `capacity`, pruned anything."""
+        return self.bounds is not None
+
+    @property
+    def constraint(self) -> str | None:
+        """The name of the `constraint` function, followed by any other bounds."""
+        return self.bounds and self.bounds.removeprefix("constraint=")
+
+    def coverage(self) -> str:
+        """Return how much was searched, in a few words."""
+        if self.sampling is not None:
+            return f"{plural(self.examples, 'run')} sampled"
+        states = plural(self.states, "state")
+        if not self.complete:
+            return f"stopped after {states}"
+        scope = " within the bounds" if self.bounded else ""
+        if self.reductions:
+            return f"reduced to {states}{scope}, all explored"
+        return f"{'' if self.states == 1 else 'all '}{states}{scope} explored"
+
+    def extent(self) -> str:
+        """Return the counts as a phrase."""
+        if self.sampling is not None:
+            states = (
+                "on live objects" if self.live_examples else f"{plural(self.states, 'state')} seen"
+            )
+            if 0 < self.live_examples < self.examples:
+                states = f"{self.live_examples:,} of the runs {states}"
+            return (
+                f"{self.examples:,} run{'s' * (self.examples != 1)} {self.sampling}:"
+                f" {self.transitions:,} steps, the longest run {self.depth}, {states}"
+            )
+        scope = "stopped after" if not self.complete else "reduced to" if self.reductions else "all"
+        states = f"{scope} {plural(self.states, 'state')}"
+        if scope == "all" and self.states == 1:
+            states = "1 state"
+        transitions = plural(self.transitions, "transition")
+        return f"{states}, {transitions}, depth {self.depth}, {self.quiescent:,} quiescent"
+
+    def summary(self) -> list[str]:
+        """Return the counts, the collision odds and the reductions as lines of text."""
+        if self.sampling is not None:
+            return [f"{self.extent()}; {self.seconds:.2f} s"]
+        lines = [f"{self.extent()}; {self.seconds:.2f} s"]
+        if self.collision_bound:
+            lines.append(f"fingerprints collide with probability < {self.collision_bound:.0e}")
+        if self.bounds == NO_EXCEPTION:
+            lines.append(f"bounded by {NO_EXCEPTION}: an execution ends where a handler raises")
+        elif self.bounded:
+            lines.append(f"bounded by {self.bounds}: states beyond it were not explored")
+        if self.reductions == (SYMMETRY,):
+            lines.append(
+                "symmetry reduction skipped renamings of explored states; the symmetry was verified"
+                " (--no-reduction explores every state)"
+            )
+        elif self.reductions:
+            lines.append(
+                f"{', '.join(self.reductions)} reduction skipped states that cannot change a"
+                " verdict; shorter traces may exist (--no-reduction explores every state)"
+            )
+        if self.diagnosis is not None:
+            lines += self.diagnosis.lines()
+        if self.unfair_cycles:
+            lines.append(
+                f"{self.unfair_cycles:,} unfair cycles were ignored: each starves a channel"
+            )
+        return [*lines, *(line for note in self.notes for line in note.splitlines())]
+
+    def to_json(self) -> dict[str, Any]:
+        common = {
+            "complete": self.complete,
+            "states": self.states,
+            "seconds": round(self.seconds, 3),
+        }
+        if self.sampling is not None:
+            return common | {
+                "complete": False,
+                "targets": self.sampling.strategy == "hypothesis" and self.sampling.targets,
+                "seed": self.sampling.seed,
+                "examples": self.examples,
+                "live_examples": self.live_examples,
+                "steps": self.transitions,
+                "longest": self.depth,
+            }
+        return common | {
+            "transitions": self.transitions,
+            "depth": self.depth,
+            "quiescent": self.quiescent,
+            "at_rest": self.quiescent,
+            "unfair_cycles": self.unfair_cycles,
+            "bounded": self.bounded,
+            "constraint": self.constraint,
+            "reductions": list(self.reductions),
+            "collision_bound": self.collision_bound,
+            "transitions_by_action": dict(self.transitions_by_action),
+            "diagnosis": self.diagnosis and self.diagnosis.to_json(),
+        }

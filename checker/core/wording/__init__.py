@@ -1,0 +1,1 @@
+"""How values read, and the changes that a step makes to them."""

@@ -1,0 +1,278 @@
+"""Show values as their author would write them.
+
+The texts of `nodes/values/text.py` and `model/compiler/text.py` are stored in traces and JSON, so
+they cannot change. These are for display only, and nothing may store or compare them.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import redirect_stderr, redirect_stdout
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from io import StringIO
+from time import monotonic
+from typing import Any
+from weakref import WeakSet
+
+from roamcheck.checker.core.support.text import escape_controls
+from roamcheck.model.compiler.text import ADDRESS
+from roamcheck.nodes.errors import Interruption
+from roamcheck.nodes.values.class_layout import class_layout
+from roamcheck.nodes.values.forms import LINK, MAPPING, OBJECT, Form, Record, Term
+from roamcheck.nodes.values.identity import SCALARS
+from roamcheck.nodes.values.references import References
+from roamcheck.nodes.values.snapshot import Digested, Snapshot, node_class
+from roamcheck.nodes.values.text import FormPrinter, is_link, is_record
+from roamcheck.nodes.values.thawing import thaw
+
+from .paths import prefixes
+from .published import message_kind, message_text
+
+MAX_REPR_SECONDS = 0.5
+MAX_TEXT = 4_000  # characters of one value
+# Their `__repr__` lists the fields, as the printer does, but with `<Status.READY: 1>` and unsorted
+# sets.
+GENERIC_PACKAGES = {"roamcheck", "pydantic", "attr", "attrs", *sys.stdlib_module_names} - {
+    "__main__"
+}
+INTERNAL = re.compile(r"__pydantic_\w+__|__fields_set__|__orig_class__")
+USER_DICTS = ("__pydantic_extra__", "__pydantic_private__")  # hold the user's own attributes
+PUNCTUATION = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|[][(){}]|, """)
+SLOW_CLASSES: WeakSet[type] = WeakSet()
+
+
+class TooSlow(Interruption):
+    """Interrupts a user's `__repr__`, even one that catches Exception."""
+
+
+def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
+    """Return `repr` or `str` of a user's value, or None if that raises or is slow."""
+    if type(value) in SLOW_CLASSES:
+        return None
+    deadline = monotonic() + MAX_REPR_SECONDS
+
+    def watch(*_: Any) -> Any:
+        if monotonic() > deadline:
+            raise TooSlow
+        return watch
+
+    previous = sys.gettrace()
+    text = None
+    # A print would corrupt exports.
+    with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
+        try:
+            sys.settrace(watch)
+            text = method(value)
+        except (Exception, SystemExit, TooSlow):  # must not cost the user a counterexample
+            pass
+        finally:
+            sys.settrace(previous)
+    if monotonic() > deadline:
+        SLOW_CLASSES.add(type(value))
+    return escape_controls(ADDRESS.sub("", text[:MAX_TEXT])) if text else None
+
+
+def has_own_repr(kind: Any) -> bool:
+    """Return whether someone wrote the class's `__repr__` for it."""
+    owner = next(base for base in kind.__mro__ if "__repr__" in vars(base))
+    method = getattr(kind.__repr__, "__wrapped__", kind.__repr__)
+    code = getattr(method, "__code__", None)
+    is_generated = code is not None and (
+        code.co_filename.startswith("<attrs") or "__create_fn__" in method.__qualname__
+    )
+    module = getattr(method, "__module__", None) or owner.__module__
+    return not is_generated and module.partition(".")[0] not in GENERIC_PACKAGES
+
+
+def hidden_fields(kind: Any) -> set[str]:
+    """Return the fields that a dataclass, attrs class or pydantic model has with `repr=False`."""
+    declared = dict(getattr(kind, "__pydantic_fields__", {}))
+    declared |= {field.name: field for field in getattr(kind, "__attrs_attrs__", ())}
+    declared |= getattr(kind, "__dataclass_fields__", {})
+    return {name for name, field in declared.items() if field.repr is False}
+
+
+class ReadablePrinter(FormPrinter):
+    """Prints a form with the classes' own reprs, and without the internals of libraries."""
+
+    def __init__(self, form: Form, references: References) -> None:
+        super().__init__(form, references)
+        self.path = ""  # of the value that is being formatted
+        self.printed: set[int] = set()  # the objects with a home that this text has spelled out
+        self.is_complete = False  # whether to show even what a class's repr leaves out
+
+    def format_at(self, path: str, term: Term) -> str:
+        """Return the value at `path`. An object whose home is elsewhere is named by that home."""
+        self.path = path
+        self.printed = set()
+        return self.format(term)
+
+    def text(self, term: Term) -> str:
+        home = self.homes.get(term[1]) if is_link(term) else None
+        if home and self.path in prefixes(home) and term[1] not in self.printed:
+            self.printed.add(term[1])
+            return self.nested_text(self.follow(term))
+        return super().text(term)
+
+    def kind(self, record: Record) -> Any:
+        return self.references.resolve(record[1])
+
+    def is_value(self, record: Record) -> bool:
+        """Return whether an object is immutable, so that it is replaced and never changed."""
+        kind = self.kind(record)
+        config = getattr(kind, "model_config", None)
+        is_frozen_model = isinstance(config, dict) and bool(config.get("frozen"))
+        return is_frozen_model or class_layout(kind).is_frozen or issubclass(kind, BaseException)
+
+    def children(self, term: Term) -> list[tuple[str, Term]]:
+        children = super().children(term)
+        record = self.follow(term)
+        if is_record(record) and record[0] == MAPPING:
+            printer = ReadablePrinter(self.form, self.references)
+            labels = [f"[{printer.format(key)}]" for key in record[2][1::2]]
+            if len(set(labels)) == len(labels):
+                for index, label in enumerate(labels):
+                    children[index] = label, children[index][1]
+        return children
+
+    def fields(self, record: Record) -> dict[str, Term]:
+        stored = super().fields(record)
+        shown = {name: term for name, term in stored.items() if not INTERNAL.fullmatch(name)}
+        for name in USER_DICTS:
+            if is_record(mapping := self.follow(stored.get(name))) and mapping[0] == MAPPING:
+                content = mapping[2]  # the default factory, then keys and values in turn
+                shown |= zip(map(str, content[1::2]), content[2::2], strict=True)
+        return shown
+
+    def special_text(self, record: Record) -> str | None:
+        return super().special_text(record) or self.own_text(record)
+
+    def own_text(self, record: Record) -> str | None:
+        """Return the class's own repr of an object, if it has one that can be trusted."""
+        if self.is_complete or not has_own_repr(self.kind(record)):
+            return None
+        numbers = (n for n, other in enumerate(self.form[1:]) if other is record)
+        root = next(((LINK, number) for number in numbers), record)
+        try:
+            copies = [thaw((root, *self.form[1:]), self.references) for _ in range(2)]
+        except Exception:  # it cannot be rebuilt, like a generator
+            return None
+        # The reprs of two copies differ if they show an address in any notation.
+        first, second = (call_safely(repr, copy) for copy in copies)
+        return first if first == second else None
+
+    def record_text(self, record: Record) -> str:
+        if record[0] == OBJECT and not self.is_complete:
+            hidden = hidden_fields(self.kind(record))
+            pairs = zip(record[3], record[4], strict=True)
+            kept = {name: term for name, term in pairs if name.removeprefix(".") not in hidden}
+            record = (*record[:3], tuple(kept), tuple(kept.values()))
+        return super().record_text(record)
+
+
+def printer_of(value: Any) -> ReadablePrinter | None:
+    """Return a printer for a class node or a mutable message; None for any other value."""
+    frozen = value.frozen() if isinstance(value, Digested) else None
+    return frozen and ReadablePrinter(*frozen)
+
+
+def readable(value: Any) -> str:
+    """Return a node, message or timer on one line. A string has no quotes."""
+    if message_kind(value):
+        return message_text(value)
+    if type(value) is str:
+        return value
+    str_method: Any = type(value).__str__
+    has_str = not isinstance(value, Digested) and str_method is not object.__str__
+    return (has_str and call_safely(str, value)) or readable_repr(value)
+
+
+def readable_repr(value: Any) -> str:
+    """Return a value in the words of its own repr, or else in constructor syntax."""
+    kind = type(value)
+    if printer := printer_of(value):
+        if isinstance(value, Snapshot):
+            return node_text(value, printer)
+        return printer.format(printer.form[0])
+    if kind in SCALARS:
+        return call_safely(repr, value) or hex(value)  # repr refuses a huge integer
+    if has_own_repr(kind) and (text := call_safely(repr, value)):
+        return text
+    if isinstance(value, Enum):
+        return f"{kind.__name__}.{value.name}" if value.name else f"{kind.__name__}({value.value})"
+    if isinstance(value, frozenset) and value:
+        return f"frozenset({{{', '.join(sorted(map(readable_repr, value)))}}})"
+    if isinstance(value, tuple) and not hasattr(kind, "_fields"):
+        return f"({', '.join(map(readable_repr, value))}{',' * (len(value) == 1)})"
+    if (names := field_names(value)) is not None:
+        hidden = hidden_fields(kind)
+        parts = (f"{n}={readable_repr(getattr(value, n, None))}" for n in names if n not in hidden)
+        return f"{kind.__name__}({', '.join(parts)})"
+    return call_safely(repr, value) or f"<{kind.__name__}>"
+
+
+def field_names(value: Any) -> list[str] | None:
+    """Return the fields of a dataclass, attrs instance or named tuple; None for other values."""
+    if is_dataclass(type(value)):
+        return [field.name for field in fields(value)]
+    if hasattr(type(value), "__attrs_attrs__"):
+        return [field.name for field in value.__attrs_attrs__]
+    return [*value._fields] if isinstance(value, tuple) and hasattr(value, "_fields") else None
+
+
+def node_text(node: Snapshot, printer: ReadablePrinter) -> str:
+    root = printer.follow(printer.form[0])
+    inside = ", ".join(f"{name}={text}" for name, text in node_attributes(node).items())
+    return printer.own_text(root) or f"{node_class(node).__name__}({inside})"
+
+
+def node_attributes(node: Snapshot) -> dict[str, str]:
+    """Return the text of each attribute and running timer of a class node."""
+    paths = node.displayed_paths()
+    if (printer := printer_of(node)) is None:
+        return dict(paths)
+    for path, term in printer.walk():
+        record = printer.follow(term)
+        if is_link(term) and record[0] == OBJECT and not printer.is_value(record):
+            printer.homes[term[1]] = path
+    texts = {
+        label.removeprefix("."): printer.format_at(label, term)
+        for label, term in printer.children(printer.form[0])
+    }
+    if not any(prefixes(path)[0] == "name" for path in paths):  # it only repeats the node's name
+        texts.pop("name", None)
+    return texts | running_timers(node)
+
+
+def running_timers(node: Snapshot) -> dict[str, str]:
+    paths = node.displayed_paths()
+    return {path: text for path, text in paths.items() if path.startswith("timer ")}
+
+
+def fold(text: str, width: int = 72) -> Iterator[str]:
+    """Yield the lines of a value. One that is too wide gets an indented line for each item."""
+    depth = 0
+    cuts: list[int] = []  # after the last outermost opening bracket, and after each of its commas
+    end = 0
+    for token in PUNCTUATION.finditer(text) if len(text) > width else ():
+        if token[0] in ("(", "[", "{"):
+            depth += 1
+            if depth == 1:
+                cuts = [token.end()]
+        elif token[0] in (")", "]", "}"):
+            depth -= 1
+            end = token.start()
+        elif token[0] == ", " and depth == 1:
+            cuts.append(token.end())
+    # A user's repr need not have balanced brackets.
+    if depth or not cuts or end <= cuts[0] or end != len(text) - 1 or width < 40:
+        yield text
+        return
+    yield text[: cuts[0]]
+    for start, stop in zip(cuts, [*cuts[1:], end], strict=True):
+        *lines, last = fold(text[start:stop].removesuffix(", "), width - 3)
+        yield from (f"  {line}" for line in (*lines, last + "," * (stop != end)))
+    yield text[end:]

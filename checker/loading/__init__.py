@@ -1,1 +1,0 @@
-"""Turn a target, such as a file name or a `Network`, into a `System`. Start at `loader.py`."""

@@ -1,0 +1,168 @@
+"""Cycle detection for the distributed search, which stores no edges.
+
+The search records only the distinct slot changes that protocol steps make. A change can lie on a
+cycle only if other changes can undo it, which rules out most of them. One more scan regenerates the
+edges that make the remaining changes, and the driver finds their strongly connected components.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import reduce
+from operator import xor
+from typing import TYPE_CHECKING
+
+import numpy as np
+import pyarrow.parquet as pq
+
+from roamcheck.checker.core.engines.compiled.arrays import I64, U64, StateVectors
+from roamcheck.checker.core.engines.compiled.cycles import cycle_candidates, scc
+from roamcheck.checker.core.engines.compiled.cycles.cycle_candidates import SlotChanges
+from roamcheck.checker.core.engines.compiled.cycles.termination import (
+    Cycles,
+    classify_cycles,
+    no_cycles,
+)
+from roamcheck.checker.core.engines.compiled.reconstruct import chunk_from_rows
+
+from .files import Change, read_frontier
+from .task_errors import raise_reported
+from .tasks import EdgeScan, partition_of
+
+if TYPE_CHECKING:
+    from .frontier import DistributedSearch
+
+# Up to this many changes, the scan skips states in which none of them applies.
+MAX_PREFILTER_CHANGES = 1 << 6
+MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
+
+
+def check_cycles(search: DistributedSearch) -> Cycles:
+    """Check termination: look for a fair cycle of protocol (not environment) steps."""
+    # A change is the effect of a step: (slot, old value's key, new value's key) for each slot that
+    # it writes. A cycle must undo each of its changes.
+    changes = reversible_changes(search.changes.values())
+    if not changes:
+        return no_cycles()
+    # A fingerprint is the XOR of the keys of a state's values, so a change flips the same bits in
+    # every state. The scan recognizes its edges by those bits, without building the successors.
+    deltas = sorted(
+        {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
+    )
+    # With few changes, it pays to skip the states in which none of them applies.
+    prefilter = tuple(changes) if len(changes) <= MAX_PREFILTER_CHANGES else None
+    frontiers = tuple(map(tuple, search.frontiers))
+    reports = search.cluster.scan(
+        EdgeScan(search.make_job(0), frontiers, np.array(deltas, np.uint64), prefilter)
+    )
+    raise_reported(reports)
+    # `report["edges"]` is the (name, size) of a file of edges.
+    files = [str(search.folder / report["edges"][0]) for report in reports]
+    fingerprints, depths, labels = states_on_cycles(
+        search, files, sum(report["count"] for report in reports)
+    )
+    # Delete the files of edges, which the checkpoint does not list.
+    search.manifest.remove_unlisted(search.live_files())
+    if not len(fingerprints):
+        return no_cycles()
+    order = np.lexsort((labels, depths))
+    fingerprints, depths, labels = fingerprints[order], depths[order], labels[order]  # BFS order
+    rows = load_state_vectors(search, fingerprints, depths, labels)
+    return classify_cycles(
+        search.expander.search,
+        chunk_from_rows(search.expander.search, rows),
+        depth=lambda i: int(depths[i]),
+        path=lambda i: search.path(int(depths[i]), int(labels[i])),
+    )
+
+
+def reversible_changes(changes: Collection[Change]) -> list[Change]:
+    """Return the step effects that others can undo, since only those can lie on a cycle.
+
+    An effect lists (slot, old value, new value) for each slot that it changes. Each such triple is
+    an edge in a graph of values, and is owned by its effect.
+    """
+    value_ids: dict[tuple[int, int], int] = {}  # by slot and value
+    change_index = []
+    before = []
+    after = []
+    for i, change in enumerate(changes):
+        for slot, old, new in change:
+            change_index.append(i)
+            before.append(value_ids.setdefault((slot, old), len(value_ids)))
+            after.append(value_ids.setdefault((slot, new), len(value_ids)))
+    graph = SlotChanges(
+        owner=np.array(change_index, np.int64),
+        change=np.arange(len(change_index)),
+        source=np.array(before, np.int64),
+        target=np.array(after, np.int64),
+    )
+    reversible = cycle_candidates.reversible_owners(graph, len(changes), len(value_ids))
+    return [change for change, keep in zip(changes, reversible.tolist(), strict=True) if keep]
+
+
+def states_on_cycles(
+    search: DistributedSearch, files: list[str], edge_count: int
+) -> tuple[U64, I64, U64]:
+    """Return the sorted fingerprints, depths and labels of the states on cycles.
+
+    `files` are the edge lists written by the scan. Raises StoreError.
+
+    An edge holds the fingerprints of both ends, and the depth and label (encoded path) of its
+    source. `edge_count` is the number of edges in all files.
+    """
+    columns = ("source", "target", "label", "depth")
+    no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
+    if not files:
+        return no_states
+    # Too many for the driver: let Spark first drop edges that cannot lie on a cycle.
+    if edge_count > MAX_DRIVER_EDGES:
+        table = search.cluster.trim_edges(files, MAX_DRIVER_EDGES)
+    else:
+        table = pq.ParquetDataset(files).read([*columns])
+    source, target, label, depth = (table[name].to_numpy() for name in columns)
+    if not len(source):
+        return no_states
+    # Number the states by fingerprint. `first` is the index of one outgoing edge of each.
+    states, first, source_index = np.unique(source, return_index=True, return_inverse=True)
+    positions = np.searchsorted(states, target)
+    # A state without outgoing edges lies on no cycle.
+    has_successor = states[np.minimum(positions, len(states) - 1)] == target
+    cyclic = scc.on_cycles_of_edges(
+        source_index[has_successor], positions[has_successor], np.ones(len(states), np.uint8)
+    )
+    selected = first[cyclic.states]
+    return (
+        source[selected].view(np.uint64),
+        depth[selected].astype(np.int64),
+        label[selected].view(np.uint64),
+    )
+
+
+def load_state_vectors(
+    search: DistributedSearch, fingerprints: U64, depths: I64, labels: U64
+) -> StateVectors:
+    """Read the given states, sorted by depth and label, from the frontier files.
+
+    Raises CorruptDataError, StoreError.
+
+    The three arrays are parallel. A fingerprint gives the state's partition, and its label (encoded
+    path) finds it in that partition's file, which is sorted by label.
+    """
+    partitions = partition_of(fingerprints, search.partitions)
+    rows = np.empty((len(fingerprints), len(search.model.layout.slots)), np.uint32)
+    for depth in np.unique(depths).tolist():
+        for partition in range(search.partitions):
+            wanted = np.flatnonzero((depths == depth) & (partitions == partition))
+            file = search.frontiers[depth][partition]
+            if file is None or not len(wanted):
+                continue
+            for block in read_frontier(search.folder, file):
+                # A label above all of this block's gets the position `len(block)`, hence the clamp.
+                positions = np.searchsorted(block.labels, labels[wanted])
+                in_block = (positions < len(block)) & (
+                    block.labels[np.minimum(positions, len(block) - 1)] == labels[wanted]
+                )
+                found = block.take(positions[in_block])
+                rows[wanted[in_block]] = search.expander.to_chunk(found).rows
+    return rows

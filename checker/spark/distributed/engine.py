@@ -1,0 +1,279 @@
+"""Entry point of `--engine spark`, whose results match those of the reference explorer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from importlib.util import find_spec
+from pathlib import Path
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from roamcheck.checker.core.engines.compiled.cycles.termination import Cycles, no_cycles
+from roamcheck.checker.core.engines.compiled.engine import collision_bound
+from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
+from roamcheck.checker.core.engines.compiled.storage.store import StoreError
+from roamcheck.checker.core.search.reference import StopSearch
+from roamcheck.checker.core.storage.scratch import scratch
+from roamcheck.checker.core.support.extras import install_hint
+from roamcheck.checker.core.support.interrupts import defer_interrupts
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.verdicts.findings import is_awaited, publish, record
+from roamcheck.checker.core.verdicts.verdict import (
+    BASIC_KINDS,
+    LIVENESS_KINDS,
+    NETWORK_KINDS,
+    RECURRENCE_KINDS,
+    Counterexample,
+    Counts,
+    Exploration,
+    Progress,
+    Unknown,
+    count_by_action,
+    decide_verdicts,
+)
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import EngineSetupError, RebuildModel
+
+from .codec import CorruptDataError
+from .replica import ModelFactory, Replica
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+    from .frontier import DistributedSearch
+    from .jobs import SparkCluster
+
+NO_RECURRENCE = "--engine spark does not check recurrence or stabilization; use --engine tabled"
+
+
+@dataclass(frozen=True, slots=True)
+class SparkOptions:
+    """The cluster, the number of partitions, and a working folder that all executors can access."""
+
+    master: str | None = None  # default: all local cores, or spark-submit's master
+    properties: Mapping[str, str] = field(default_factory=dict)  # Spark configuration
+    partitions: int | None = None  # default: one per task slot
+    folder: Path | None = None  # default: a temporary folder (local mode only)
+    resume: bool = False
+    # The inputs that a checkpoint must match in order to be resumed.
+    identity: Mapping[str, Any] = field(default_factory=dict)
+
+
+@contextmanager
+def open_cluster(
+    options: SparkOptions, session: SparkSession | None = None
+) -> Iterator[SparkCluster]:
+    """Start Spark, or borrow `session` or the active one. Raises EngineSetupError."""
+    from roamcheck.checker.spark.session import is_connect, spark_session
+
+    for package in ("pyspark", "pyarrow"):
+        if find_spec(package) is None:
+            raise EngineSetupError(f"{package} is not installed; {install_hint('spark')}")
+    from .jobs import SETTINGS, SparkCluster
+
+    with ExitStack() as stack:
+        with defer_interrupts():  # Py4J prints a long traceback if interrupted
+            session = stack.enter_context(
+                spark_session(
+                    options.master,
+                    options.properties,
+                    fast_start=True,
+                    session=session,
+                    defaults=SETTINGS,
+                )
+            )
+            # Spark Connect hides its master, so it counts as a remote cluster.
+            master = "" if is_connect(session) else str(session.sparkContext.master)
+            if options.folder is None and not master.startswith("local"):
+                raise EngineSetupError(
+                    "a Spark cluster needs a folder that all executors can access; pass"
+                    " --checkpoint DIR"
+                )
+            cluster = SparkCluster(session, options.partitions)
+        yield cluster
+
+
+def explore(
+    model: Model,
+    *,
+    model_factory: ModelFactory,
+    builder: ModelBuilder | None = None,
+    max_states: int | None = None,
+    max_depth: int | None = None,
+    first: bool = False,
+    observe: Callable[[Progress], None] | None = None,
+    options: SparkOptions | None = None,
+    cluster: SparkCluster | None = None,
+) -> Exploration:
+    """Explore `model`, the latest one of `builder`, on Spark, and return the verdicts.
+
+    Executors build the model with `model_factory`, which must be picklable. A limit, a first
+    violation or a failed step stops the search only between BFS levels, so it may exceed
+    `max_states`. Without `cluster`, one is opened and closed here. Raises EngineSetupError.
+    """
+    options = options or SparkOptions()
+    with ExitStack() as stack:
+        cluster = cluster or stack.enter_context(open_cluster(options))
+        from .files import DistributedManifest  # these need pyarrow
+        from .frontier import DistributedSearch
+
+        folder = options.folder or stack.enter_context(scratch())
+        search = DistributedSearch(
+            Replica(model, builder),
+            model_factory=model_factory,
+            cluster=cluster,
+            manifest=DistributedManifest(folder.absolute(), options.identity, options.resume),
+            durable=options.folder is not None,
+            max_states=max_states,
+            max_depth=max_depth,
+            first=first,
+        )
+        return run_search(search, observe)
+
+
+def run_search(
+    search: DistributedSearch, observe: Callable[[Progress], None] | None
+) -> Exploration:
+    """Run the search until it completes or is stopped. Raises EngineSetupError, RebuildModel."""
+    complete = interrupted = is_exhausted = False
+    stopped: str | None = None
+    cycles: Cycles | Unknown = no_cycles()
+    try:
+        with defer_interrupts():
+            # A limit, a violation or a failed step ends the search, but is not an error.
+            with suppress(StopSearch):
+                search.explore(observe, violation_publisher(search))
+                is_exhausted = True
+            cycles = check_liveness(search, is_exhausted)
+        complete = is_exhausted
+    except CorruptDataError as error:
+        raise CheckpointError(f"{error}; start again in another folder") from None
+    except StoreError as error:
+        stopped = str(error)
+    except KeyboardInterrupt:
+        interrupted = True
+    except Exception as error:
+        with suppress(Exception):  # the error may have cut off the files that hold the paths
+            record_violations(search)
+        # The model needs more steps than it was built with. The caller rebuilds it.
+        if isinstance(error, RebuildModel):
+            search.manifest.discard()  # its step indices belong to the old model
+        raise
+    return make_exploration(
+        search, cycles, complete=complete, interrupted=interrupted, stopped=stopped
+    )
+
+
+def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:
+    """Check liveness on the whole graph, or on the part that a network's search expanded.
+
+    `is_exhausted` says that every reachable state was expanded. A scenario, which declares its
+    quiescent states, is checked only then. Returns Unknown if the driver lacks the memory.
+    """
+    from .cycles import check_cycles
+    from .liveness import check_on_driver, required_bytes
+
+    if search.model.is_scenario:
+        return check_cycles(search) if is_exhausted else no_cycles()
+    # A step raised, or the user asked to stop at the first violation: the outcome is decided.
+    if search.failed is not None or search.is_at_first_violation():
+        return no_cycles()
+    try:
+        # The zeros are the numbers of unfair and of waiting cycles, which this check does not
+        # count.
+        return Cycles(0, 0, check_on_driver(search))
+    except MemoryError:
+        size = f"{max(1, required_bytes(search) >> 20):,} MB"
+        return Unknown(f"liveness needs about {size} of free memory on the Spark driver")
+
+
+def count(search: DistributedSearch) -> Counts:
+    """Return the size of the graph so far, without its cycles."""
+    return Counts(
+        states=search.states,
+        transitions=int(search.fired.sum()),
+        depth=search.depth,
+        quiescent=search.quiescent,
+    )
+
+
+def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
+    """Build the paths to the violating states, record them for the check, and return them."""
+    with defer_interrupts():
+        paths = search.counterexamples()
+        record(search.model, paths, count(search), are_shortest=True)
+    return paths
+
+
+def violation_publisher(search: DistributedSearch) -> Callable[[], None]:
+    """Return a function that hands the violations so far to the check, between two levels."""
+    recorded = 0
+
+    def publish_violations() -> None:
+        nonlocal recorded
+        if is_awaited(search.model) and len(search.violations) > recorded:
+            recorded = len(search.violations)
+            record_violations(search)
+        publish(search.model)
+
+    return publish_violations
+
+
+def make_exploration(
+    search: DistributedSearch,
+    outcome: Cycles | Unknown,
+    complete: bool,
+    interrupted: bool,
+    stopped: str | None,
+) -> Exploration:
+    """Return the counts and verdicts of a finished or stopped search.
+
+    `outcome` holds the cycles that the liveness check found, or why it could not run. `complete`:
+    every state was explored. `interrupted`: by Ctrl-C. `stopped` is the text of the storage or
+    Spark error that ended the search, if any.
+    """
+    model = search.model
+    cycles = no_cycles() if isinstance(outcome, Unknown) else outcome
+    counterexamples = record_violations(search)
+    failed = None if search.failed is None else search.failure()
+    counts = replace(count(search), unfair_cycles=cycles.unfair, waiting_cycles=cycles.waiting)
+    # Add the liveness counterexamples, and get the names of those not proved shortest.
+    not_shortest = cycles.liveness.merge_into(counterexamples)
+    verdicts = decide_verdicts(
+        model,
+        counterexamples,
+        counts,
+        complete,
+        failed,
+        supports=BASIC_KINDS if model.is_scenario else NETWORK_KINDS,
+        vacuous=cycles.liveness.vacuous,
+        has_fair_execution=cycles.liveness.has_fair_execution,
+    )
+    for prop in model.properties:
+        if prop.kind in RECURRENCE_KINDS:
+            verdicts[prop.name] = Unknown(NO_RECURRENCE)
+        elif prop.kind in LIVENESS_KINDS and isinstance(outcome, Unknown):
+            # The liveness check did not run, but a finite counterexample is still valid.
+            if prop.name in counterexamples:
+                not_shortest |= {prop.name}  # a lasso may be shorter
+            else:
+                verdicts[prop.name] = outcome
+    unfired = tuple(np.flatnonzero(search.fired == 0).tolist())
+    return Exploration(
+        counts=counts,
+        verdicts=verdicts,
+        complete=complete,
+        interrupted=interrupted,
+        seconds=monotonic() - search.start_time,
+        steps_by_action=count_by_action(model, search.fired.tolist()),
+        unfired=unfired,
+        failed=failed,
+        stopped=stopped,
+        collision_bound=collision_bound(search.states, 64),
+        not_shortest=not_shortest,
+        bounded=search.bounded,
+    )

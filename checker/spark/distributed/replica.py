@@ -1,0 +1,151 @@
+"""One process's copy of the model, and what keeps the copies on driver and executors consistent."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import fields
+from functools import partial
+from typing import Any
+
+from roamcheck.checker.core.engines.compiled.storage.observations import Observations
+from roamcheck.checker.core.loading.libraries import require_libraries
+from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.system.system import ModelBuilder, System, json_digest
+from roamcheck.checker.core.verdicts import vacuity
+from roamcheck.checker.spark.shipping import ship_system
+from roamcheck.model.interface import Model
+from roamcheck.model.network import Network
+from roamcheck.nodes.values.forms import digest
+from roamcheck.nodes.values.identity import canonical
+
+from .codec import ValueCodec
+from .snapshots import SnapshotCodec
+
+ModelFactory = Callable[[], Model | System]
+NONDETERMINISM_HINT = (
+    "it must not depend on set order, randomness or the environment; iterate over sorted(...)"
+)
+
+
+class Replica:
+    """A model with the builder that made it, if there is one."""
+
+    def __init__(self, model: Model, builder: ModelBuilder | None = None) -> None:
+        """Choose the codec with which the model's values travel between processes.
+
+        `compiler` and `network` are None unless the model is a user's network. `lowering` is set
+        only if it has mutable class nodes, whose snapshots need a codec of their own.
+        """
+        self.model = model
+        self.system = system = None if builder is None else builder.system
+        self.observations = Observations(model, builder)
+        self.compiler = builder.compiler if isinstance(builder, NetworkBuilder) else None
+        self.lowering = builder.lowering if isinstance(builder, NetworkBuilder) else None
+        self.network = None if self.compiler is None else self.compiler.net
+        # The names of the model's own modules, which the codec may import to find a class.
+        modules = (system and system.sources()) or ()
+        with self.imports():
+            self.codec = (
+                SnapshotCodec(self.lowering, modules)
+                if self.lowering
+                else ValueCodec(self.network, modules)
+            )
+
+    @classmethod
+    def build(cls, factory: ModelFactory) -> Replica:
+        """Build an executor's copy from a factory, which returns a model or a whole system."""
+        built = factory()
+        if isinstance(built, Model):
+            return cls(built)
+        builder = built.builder()
+        builder.record_reach()
+        return cls(builder.with_model(as_explored), builder)
+
+    def imports(self) -> AbstractContextManager[object]:
+        """Return the context in which the model's code can run."""
+        return nullcontext() if self.system is None else self.system.imports()
+
+    def signature(self) -> str:
+        """Return a hash of everything that processes refer to by index. Raises ModelError."""
+        model = self.model
+        return json_digest(
+            [
+                [slot.name for slot in model.layout.slots],
+                [*map(str, model.steps)],
+                [prop.name for prop in model.properties],
+                [[self.codec.serialize(v).hex() for v in s] for s in model.initial_states],
+                None if self.network is None else declaration_order(self.network),
+            ]
+        )
+
+
+def as_explored(model: Model) -> Model:
+    """Return the model as the engines explore it: that of a scenario has vacuity checks."""
+    return vacuity.with_premises(model) if model.is_scenario else model
+
+
+def shipped_factory(builder: ModelBuilder) -> ModelFactory:
+    """Return a picklable function that loads the builder's current system on an executor."""
+    system = builder.system
+    load = ship_system(system).load
+    pickle.dumps(load)  # Spark would wrap a ShippingError in a traceback
+    # A scenario is data. Only a network's code may declare things in another order when rerun.
+    if not isinstance(system, NetworkSystem):
+        return load
+    factory = partial(load_in_order, load, declaration_order(system.network), system.network.links)
+    libraries = builder.library_hashes()
+    # If the model uses third-party libraries, the executor first checks that it has the same.
+    return partial(load_with_libraries, factory, libraries) if libraries else factory
+
+
+def load_with_libraries(load: Callable[[], System], expected: Mapping[str, str]) -> System:
+    """Load a network with class nodes. Raises ModelError unless it has the driver's libraries."""
+    require_libraries(expected)
+    return load()
+
+
+def declaration_order(network: Network) -> dict[str, list[str]]:
+    """Return the order of the nodes, moves and other collections, by keyword of `Network`."""
+    return {
+        field.name: [*map(order_key, items)]
+        for field in fields(network)
+        if isinstance(items := getattr(network, field.name), tuple | list | Mapping)
+        and field.name not in ("environment", "links")
+    }
+
+
+def order_key(item: object) -> str:
+    """Identify a node name, move or property in every process."""
+    if isinstance(item, tuple | list):
+        return json_digest([*map(order_key, item)])
+    # The canonical text of a function has its captured values; that of data changes with pickling.
+    return digest(canonical(item) if callable(item) else ValueCodec().term(item))
+
+
+def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], links: Any) -> System:
+    """Load a network with the driver's links and `declaration_order`.
+
+    Its own order differs if it was built by iterating over a set under another hash seed.
+
+    `order` holds, for each keyword of `Network`, the keys of its items in the driver's order. A
+    collection is reordered only if it has the same items.
+    """
+    system = load()
+    assert isinstance(system, NetworkSystem)
+    changes: dict[str, Any] = {} if links == system.network.links else {"links": links}
+    for name, keys in declaration_order(system.network).items():
+        wanted = order.get(name, [])
+        if keys != wanted and sorted(keys) == sorted(wanted):
+            items = getattr(system.network, name)
+            ordered = sorted(items, key=lambda item: wanted.index(order_key(item)))
+            changes[name] = (
+                {k: items[k] for k in ordered} if isinstance(items, Mapping) else ordered
+            )
+    if not changes:
+        return system
+    with system.imports():
+        reordered = system.assuming(**changes)
+    return reordered.with_branch_limits(system.branch_limits)

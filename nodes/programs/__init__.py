@@ -1,1 +1,0 @@
-"""Unmodified asyncio programs as nodes. Imported only when `roamcheck.Program` is first used."""

@@ -1,0 +1,104 @@
+"""The lockstep of a network with programs.
+
+The search restores a program by running the first history that reached its state. The live program
+has a random history. So comparing the two tests the claim that both histories lead to one state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import Any
+
+from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
+from roamcheck.checker.core.live.structure import Difference
+from roamcheck.checker.core.verdicts.audit_report import Disagreement
+from roamcheck.model.classes.live import InputLog
+from roamcheck.model.classes.table import call_key
+from roamcheck.programs.runtime.clock import Clock
+from roamcheck.programs.runtime.discarded import COPIES
+
+from .real_floats import entries_of, tells_readings_apart
+from .structure import program_shape
+
+STEPS_PER_COLLECTION = 500  # until then, every copy of a program stays in memory
+STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with real floats
+
+
+class ProgramLockstep(NetworkLockstep):
+    shapes = staticmethod(program_shape)
+    base_steps = 60  # each costs about ten times as much as that of a class node
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        # A program has thousands of parts, and the executions repeat its few histories.
+        self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
+        self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
+
+    def run(self, budget: int, max_length: int) -> Disagreement | None:
+        for spent in range(0, budget, STEPS_PER_COLLECTION):
+            found = self.run_confirmed(min(STEPS_PER_COLLECTION, budget - spent), max_length)
+            if found is not None:
+                return found
+            with COPIES.uncollected():
+                self.repeat_with_floats(min(STEPS_PER_COLLECTION, budget - spent))
+        return None
+
+    def repeat_with_floats(self, budget: int) -> None:
+        """Raise NeedsPrecision if a program that has got stand-ins needs real floats.
+
+        Each program's longest history is run, and then others while the budget lasts.
+        """
+        left = budget // STEPS_PER_FLOAT_STEP
+        names = set()
+        pending = self.unrepeated
+        for key in sorted(pending, key=lambda key: -pending[key][1].length):
+            definition, history = pending[key]
+            if definition.name in names and history.length > left:
+                continue
+            names.add(definition.name)
+            left -= history.length
+            if tells_readings_apart(definition, history):
+                Clock(definition.name, definition.precision).need_plainer()
+                definition.precision.verify()
+        pending.clear()
+
+    def run_confirmed(self, budget: int, max_length: int) -> Disagreement | None:
+        """Return a disagreement only if the same executions show one again.
+
+        A thread that samples stacks, such as the watchdog, may hold a frame for a moment, and so
+        move a finalizer out of its step. A fault of the search is repeatable.
+        """
+        rng_state = self.executor.rng.getstate()
+        taken = {*self.taken}
+        agreed = self.agreed
+        if self.run_uncollected(budget, max_length) is None:
+            return None
+        self.executor.rng.setstate(rng_state)
+        self.taken = taken
+        self.agreed = agreed
+        self.compared.clear()
+        return self.run_uncollected(budget, max_length)
+
+    def run_uncollected(self, budget: int, max_length: int) -> Disagreement | None:
+        self.thawed.clear()  # a collection may change them
+        self.current = {}
+        self.disabled_on.clear()
+        with COPIES.uncollected():
+            return super().run(budget, max_length)
+
+    def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
+        if not live.kind._is_program:
+            return super().compare_object(name, live, snapshot)
+        definition = live.live.definition
+        inputs = inputs_of(live.history)
+        key = snapshot, definition.arguments, inputs
+        if key not in self.compared:
+            if name in definition.precision.exposed:
+                self.unrepeated.pop((name, inputs[1:]), None)  # this history continues that one
+                self.unrepeated[name, inputs] = definition, live.history
+            self.compared[key] = super().compare_object(name, live, snapshot)
+        return self.compared[key]
+
+
+def inputs_of(history: InputLog | None) -> tuple[Hashable, ...]:
+    return tuple((call_key(entry.call), entry.script) for entry in entries_of(history))

@@ -1,0 +1,89 @@
+"""Run a program's inputs again with real floats as clock readings, and compare what it does.
+
+This catches code that treats a stand-in differently without any sign of it, such as a serializer in
+C with a fallback. It does not rely on `detection.py`.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from roamcheck.checker.core.live.structure import Comparison
+from roamcheck.model.classes.calls import NodeDefinition
+from roamcheck.model.classes.live import InputLog, LiveNode
+from roamcheck.nodes.sends import Note, ResetTimer
+from roamcheck.nodes.timing import Precision
+from roamcheck.nodes.values.snapshot import unpack
+from roamcheck.programs.runtime.readings import Reading, Timestamp, is_number
+
+from .structure import program_shape
+
+
+class Unrounded(Timestamp):
+    """Differs from a float in nothing but its class."""
+
+    __slots__ = ()
+    digits = 100
+
+
+def entries_of(history: InputLog | None) -> Iterator[InputLog]:
+    """Yield the inputs, from the latest backwards."""
+    while history is not None:
+        yield history
+        history = history.earlier
+
+
+def unpacked(send: Any) -> Any:
+    """Only a note may hold a reading, on whose class it depends whether the word is packed."""
+    return (send.to, unpack(send.word)) if isinstance(send, Note) else send
+
+
+def behaviour(
+    definition: NodeDefinition, history: InputLog, number: Callable[[float], float] | None
+) -> list[Any]:
+    """Return what a program sends in each step, and its final state. `number` makes readings."""
+    precision = Precision(definition.precision.limits)
+    precision.tick = definition.precision.tick
+    precision.number = number
+    entries = [*entries_of(history)][-2::-1]  # without `__init__`
+    choices = (index for entry in entries for index in entry.script)
+    seen: list[Any] = []
+    try:
+        live = LiveNode(definition._replace(precision=precision), uses_stubs=True)
+        for entry in entries:
+            effects = live.handle(entry.call, lambda _: next(choices))
+            sends = [] if effects is None else effects.sends
+            # The node's own timer also depends on which readings its clock has handed out.
+            seen.append([unpacked(send) for send in sends if not isinstance(send, ResetTimer)])
+    except Exception as error:
+        return [*seen, type(error).__name__]
+    program: Any = live.node
+    return [*seen, program, [timer.deadline for timer in program._loop.clock.pending]]
+
+
+def are_same_number(left: Any, right: Any) -> bool:
+    left, right = (v.number() if issubclass(type(v), Reading) else v for v in (left, right))
+    is_numeric = is_number(left) and is_number(right)
+    return is_numeric and math.isclose(left, right, rel_tol=0, abs_tol=1e-6)
+
+
+def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
+    """Return whether a program, given these inputs, does something else with real floats."""
+
+    def run(number: Callable[[float], float] | None) -> list[Any]:
+        return behaviour(definition, history, number)
+
+    def differ(left: list[Any], right: list[Any]) -> bool:
+        # A clock also records the readings that it has handed out.
+        ignore = {*definition.kind.ignore, "clock"}
+        comparison = Comparison(ignore, shapes=program_shape, are_alike=are_same_number)
+        return comparison.difference("", left, right) is not None
+
+    searched = run(None)
+    real = run(float)
+    if not differ(searched, real) or differ(real, run(float)):  # the latter depends on addresses
+        return False
+    # Readings are rounded on purpose. So change the class alone, with rounding and without.
+    return differ(searched, run(Timestamp)) or differ(real, run(Unrounded))

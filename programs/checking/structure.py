@@ -1,0 +1,100 @@
+"""Take apart the objects that only a `Program` holds, for `Comparison`. This imports asyncio.
+
+These readers are written apart from the freezer's, which they test. They share only those that
+define what counts as the same state, such as the distance of a clock reading from now.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import weakref
+from collections.abc import Callable
+from contextvars import Context, ContextVar
+from functools import partial
+from types import AsyncGeneratorType, BuiltinMethodType, CoroutineType, FrameType
+from typing import Any
+
+from roamcheck.checker.core.live.structure import Shape, shape_of
+from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.values.adapters import frame_variables
+from roamcheck.nodes.values.class_layout import Reader
+from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
+
+LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")
+FUTURE_FIELDS = ("_state", "_result", "_exception", "_cancel_message", "_log_traceback")
+# These C types are not exported. Each only refers to the task, future or coroutine that it serves.
+HELPERS = ("TaskStepMethWrapper", "FutureIter", "coroutine_wrapper", "async_generator_asend")
+
+
+def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
+    if frame is None:
+        return {}
+    position = {"(code)": frame.f_code, "(line)": frame.f_lineno, "(instruction)": frame.f_lasti}
+    return {**position, "(awaited)": awaited, **frame_variables(frame)}
+
+
+def read_future(future: Any) -> dict[str, Any]:
+    parts = {name: getattr(future, name) for name in FUTURE_FIELDS}
+    # A C future has no `__dict__`, yet it takes attributes.
+    state = object.__getstate__(future)
+    attributes: Any = state[0] if isinstance(state, tuple) else state
+    return {**parts, "_callbacks": future._callbacks or [], **(attributes or {})}
+
+
+def read_task(task: Any) -> dict[str, Any]:
+    contexts = [part for part in gc.get_referents(task) if type(part) is Context]
+    return {
+        "_coro": task._coro,
+        "_fut_waiter": task._fut_waiter,
+        "_must_cancel": task._must_cancel,
+        "cancelling()": asyncio.Task.cancelling(task),
+        "(contexts)": contexts,
+    }
+
+
+def read_helper(helper: object) -> dict[str, Any]:
+    return {"(parts)": gc.get_referents(helper)}
+
+
+def read_whole(reader: Reader, value: object) -> dict[str, Any]:
+    return {"(compared as)": tuple(reader.read(value))}
+
+
+READERS: dict[type, Callable[[Any], dict[str, Any]]] = {
+    CoroutineType: lambda coroutine: read_frame(coroutine.cr_frame, coroutine.cr_await),
+    AsyncGeneratorType: lambda generator: read_frame(generator.ag_frame, generator.ag_await),
+    BuiltinMethodType: lambda method: {"__name__": method.__name__, "__self__": method.__self__},
+    asyncio.Future: read_future,
+    asyncio.Task: read_task,
+    Context: lambda context: {f"({variable.name})": context[variable] for variable in context},
+    ContextVar: lambda variable: {"name": variable.name},
+    weakref.ref: lambda reference: {"(target)": weakref.ref.__call__(reference)},
+}
+
+
+@class_cache
+def program_shape(kind: Any) -> Shape:
+    """Return `shape_of(kind)`, extended by what a program's objects hide from it."""
+    shape = shape_of(kind)
+    for base in kind.__mro__:
+        if (reader := FREEZER_READERS.get(base)) and reader.is_whole:
+            return Shape(
+                container=None,
+                readers=(partial(read_whole, reader),),
+                slots=(),
+                derived=frozenset(),
+                is_mutable=False,
+                is_value=False,
+                has_attributes=False,
+            )
+    readers = [READERS[base] for base in kind.__mro__ if base in READERS]
+    if kind.__name__ in HELPERS:
+        readers.append(read_helper)
+    # Their `==` looks at addresses, as that of a `TimerHandle` does with its callback.
+    is_of_loop = str(kind.__module__).partition(".")[0] in LOOP_PACKAGES
+    return shape._replace(
+        readers=(*shape.readers, *readers),
+        is_mutable=shape.is_mutable or issubclass(kind, asyncio.Future),
+        is_value=shape.is_value and not readers and not is_of_loop,
+    )

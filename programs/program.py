@@ -1,0 +1,214 @@
+"""`Program`: a node that runs unmodified asyncio code on virtual sockets and a virtual clock.
+
+Each handler is one *step*: it applies an input to the kernel or the clock, iterates the loop until
+it is idle, and turns what the program wrote and scheduled into sends and timers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from inspect import iscoroutinefunction
+from typing import Any, ClassVar, TypeVar
+
+from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.class_node import Effects, Node, handler_effects
+from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.handlers import HANDLERS, has_method
+from roamcheck.nodes.timing import PAUSED, RESUMING, SPINNING
+
+from .runtime.clock import Clock
+from .runtime.discarded import COPIES
+from .runtime.environment import ENVIRONMENT
+from .runtime.guards import ProgramGuards
+from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
+from .runtime.loop import Loop
+from .runtime.object_ids import stable_id
+from .runtime.randomness import fresh_random, random_number
+from .runtime.readers import READERS
+from .runtime.refusals import REFUSED_FUNCTIONS
+from .runtime.settings import changed_setting, setting_errors, settings_of
+from .runtime.sockets import Kernel
+from .runtime.time_functions import TIME_STUBS
+
+T = TypeVar("T")
+OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
+MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
+
+
+def unavailable(method: str, advice: str) -> Any:
+    def refuse(program: Program, *arguments: object, **options: object) -> None:
+        handler_effects(method).refuse(f"a Program cannot use self.{method}(): {advice}")
+
+    return refuse
+
+
+class Program(Node):
+    """Base class of a node that runs `async def main(self)`, and keeps serving after it returns.
+
+        class Server(Program):
+            async def main(self):
+                await asyncio.start_server(self.serve, port=6379)
+
+    The node's name is its host name. Properties read the attributes that it sets on `self`. The
+    settings below can be given in the class or in `__init__`.
+    """
+
+    overlaps: float = 1  # how often per execution an input may reach the loop while it is busy
+    patient: bool = False  # timers wait until no message is in flight, bar `early_timeouts`
+    horizon: float | None = None  # a timer of more seconds never fires
+    tick: float | None = None  # the clock also advances between timers, in steps of this size
+    hosts: Mapping[str, str] = {}  # node names by the host names that the program uses
+
+    stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
+    _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
+    _is_program = True
+    _readers = READERS
+    _uncollected = COPIES.uncollected
+    _hashes = ConstantHashes
+    _builtin_stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
+    _program_guards = ProgramGuards
+    stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
+    fresh_random = staticmethod(fresh_random)
+    random_number = staticmethod(random_number)
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Add the class's stubs to the inherited ones. `Stubs` reports those of a wrong type."""
+        super().__init_subclass__(**options)
+        cls._declared_stubs = vars(cls).get("stubs", {})
+        bodies = map(vars, reversed(cls.__mro__))
+        tables = [body.get("_declared_stubs", body.get("stubs", {})) for body in bodies]
+        if all(isinstance(table, Mapping) for table in tables):
+            cls.stubs = {path: stub for table in tables for path, stub in table.items()}
+
+    async def main(self) -> Any:
+        """The program. It runs when the node starts, and again after each crash."""
+        raise NotImplementedError
+
+    def _construct(
+        self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
+    ) -> T:
+        require_program_class(type(self))
+        if crashed is None:  # on a restart, a finalizer could change a durable attribute
+            effects.unguarded(COPIES.collect_if_due)
+        remains = COPIES.hold(self)
+        if crashed is not None:
+            remains.earlier_lives.append((crashed, remains.tasks))
+            remains.tasks = {}
+        clock = Clock(self.name, effects.precision) if crashed is None else crashed["_loop"].clock
+        clock.forget_timers()
+        kernel = Kernel(self.name, effects.surroundings)
+        self._loop = loop = Loop(kernel, clock)
+        if crashed is not None and crashed["_loop"].draws:
+            loop.draws = crashed["_loop"].draws
+        with loop.running(effects), effects.references.hashes.applied(loop):
+            result = loop.context.run(run_init)
+        self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
+        for error in setting_errors(self):
+            effects.refuse(error)
+        self._settings = settings = settings_of(self)
+        self._overlaps = settings.overlaps  # what is left of that budget
+        loop.kernel.set_hosts(settings.hosts, effects)
+        clock.configure(settings.tick, settings.horizon, settings.patient)
+        return result
+
+    def _require_own(self, effects: Effects, **expected: object) -> None:
+        """Refuse a program that has assigned to one of these attributes."""
+        for name, value in expected.items():
+            if vars(self).get(name) is not value:
+                effects.refuse(f"self.{name} has a name that Program uses; rename it")
+
+    def note(self, to: str, word: Any) -> None:
+        try:
+            super().note(to, word)
+        except ModelError:
+            self._loop.clock.need_absolute()  # a reading can be copied only as a plain number
+            raise
+
+    def _has_only_waited(self) -> bool:
+        return self._loop.clock.is_still
+
+    def _has_run_handler(self) -> bool:
+        return COPIES.hold(self).has_run_handler
+
+    def _unretrieved_error(self) -> BaseException | None:
+        return next((task._exception for task in self._loop.failed), None)
+
+    # The kernel and the clock own the node's messages and timers.
+    send = unavailable("send", "use a socket, or self.note for a monitor")
+    broadcast = unavailable("broadcast", "use sockets")
+    open = unavailable("open", "use asyncio.open_connection")
+    close = unavailable("close", "close the socket")
+    set_timer = unavailable("set_timer", "use asyncio's timers")
+    cancel_timer = unavailable("cancel_timer", "use asyncio's timers")
+
+    # ---- inputs ----------------------------------------------------------------------------------
+
+    def start(self) -> None:
+        def begin() -> None:
+            self._loop.main = self._loop.create_task(self.main())
+
+        self._step(begin, may_pause=False)
+
+    def receive(self, sender: str, message: Any, *, connection: int) -> None:
+        self._step(partial(self._loop.kernel.deliver, sender, connection, message))
+
+    def timeout(self, name: str) -> None:
+        if name in RESUMING:
+            self._step(lambda: None, may_pause=False)
+        else:
+            self._step(self._loop.clock.advance)
+
+    def _elapse(self, microseconds: int) -> None:
+        self._loop.clock.pass_tick(microseconds)
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def _step(self, apply_input: Callable[[], object], may_pause: bool = True) -> None:
+        loop = self._loop
+        settings = self._settings
+        effects = handler_effects("step")
+        loop.clock.begin_step(effects)
+        with loop.running(effects), effects.references.hashes.applied(loop):
+            loop.context.run(apply_input)
+            resume = self._iterate(effects, may_pause)
+        self._require_own(effects, _loop=loop, _settings=settings)
+        loop.report_lost_tasks(self)
+        loop.clock.inspect([*loop.errors, self._unretrieved_error()])
+        for error in loop.errors:
+            raise error
+        if name := changed_setting(self, self._settings):
+            effects.refuse(f"changes the setting self.{name}: set it in __init__, or rename it")
+        loop.kernel.flush(effects)
+        loop.clock.finish_step(self, effects, resume)
+
+    def _iterate(self, effects: Effects, may_pause: bool) -> str | None:
+        """Run the loop until it is idle, or choose to stop earlier so that an input can overlap.
+
+        Returns the timer that resumes it, if it is not idle.
+        """
+        loop = self._loop
+        for _ in range(MAX_ITERATIONS):
+            if loop.errors or effects.refusal or not loop.is_busy():
+                return None
+            if may_pause and self._overlaps and effects.pick(2):
+                self._overlaps -= 1
+                return PAUSED
+            loop.iterate()
+        return SPINNING if loop.is_busy() else None
+
+
+@class_cache
+def require_program_class(kind: type[Program]) -> None:
+    """Refuse a class without a `main`, or with a method that the network would call."""
+    if kind.main is Program.main or not iscoroutinefunction(kind.main):
+        raise ModelError(f"{kind.__name__} is a Program, so it needs `async def main(self)`")
+    own = (name for name in vars(Program) if name.startswith("_") and not name.startswith("__"))
+    for name in {*own, *OWN_ATTRIBUTES} - {"_declared_stubs"}:
+        if getattr(kind, name, None) is not getattr(Program, name, None):
+            raise ModelError(f"{kind.__name__}.{name} has a name that Program uses; rename it")
+    for event in HANDLERS:
+        if has_method(kind, event) and getattr(kind, event) is not getattr(Program, event, None):
+            raise ModelError(
+                f"{kind.__name__}.{event} has the name of a node's handler; rename the method"
+            )

@@ -1,0 +1,1 @@
+"""A program's virtual world: its event loop, sockets, clock and environment."""

@@ -1,0 +1,156 @@
+"""A program's public attributes as traces show them: a copy from which the loop is cut off.
+
+Nearly every object of asyncio leads to the loop, and from there to all else. In the copy each is
+replaced by a few words, so that the usual printers and comparisons of class nodes apply.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+from collections import deque
+from itertools import count
+from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.values.identity import SCALARS, attributes
+from roamcheck.nodes.values.text import Verbatim
+
+from .readings import Elapsed, Instant
+from .settings import Settings
+from .waits import peer_of
+
+MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too
+LOOP_MODULES = ("asyncio.", "_asyncio.", "roamcheck.programs.")
+HAS_PEER = (asyncio.StreamReader, asyncio.StreamWriter, asyncio.BaseTransport, asyncio.BaseProtocol)
+
+
+class Outline:
+    """Holds the copied attributes. The program's own class would run its finalizer."""
+
+
+def outline(program: Any) -> Outline:
+    copier = Copier(program)
+    result = Outline()
+    vars(result).update(copier.public_attributes(program))
+    for name in Settings._fields:  # the verdict states them
+        vars(result).pop(name, None)
+    return result
+
+
+class Copier:
+    def __init__(self, program: object) -> None:
+        self.program = program
+        self.copies: dict[int, Any] = {id(program): Verbatim("<self>")}  # by address
+        self.serials = count()
+
+    def public_attributes(self, value: object) -> dict[str, Any]:
+        named = attributes(value).items()
+        return {name: self.copy(part) for name, part in named if not name.startswith("_")}
+
+    def copy(self, value: Any) -> Any:
+        if id(value) in self.copies:
+            return self.copies[id(value)]
+        if type(value) in SCALARS or not self.leads_to_loop(value):
+            return value
+        kind = type(value)
+        self.copies[id(value)] = summary(value)  # it also stands for a container within itself
+        if isinstance(value, dict):
+            self.copies[id(value)] = {self.key(key): self.copy(v) for key, v in value.items()}
+        elif isinstance(value, set | frozenset):
+            self.copies[id(value)] = {*map(self.key, value)}
+        elif isinstance(value, list | deque):
+            self.copies[id(value)] = [*map(self.copy, value)]
+        elif isinstance(value, tuple):
+            base = kind if hasattr(kind, "_fields") else tuple
+            self.copies[id(value)] = tuple.__new__(base, map(self.copy, value))
+        elif isinstance(value, asyncio.Queue):
+            queue: Any = value
+            self.copies[id(value)] = Queue(map(self.copy, queue._queue))
+        elif (empty := empty_instance(kind)) is not None:
+            self.copies[id(value)] = empty
+            for name, part in self.public_attributes(value).items():
+                object.__setattr__(empty, name, part)
+        return self.copies[id(value)]
+
+    def key(self, value: Any) -> Any:
+        """Return a copy that can be hashed without the program's code."""
+        if type(value) is tuple:
+            return tuple(map(self.key, value))
+        if not self.leads_to_loop(value):
+            return value
+        return Verbatim(summary(value).text, next(self.serials))
+
+    def leads_to_loop(self, value: object) -> bool:
+        queue = [value]
+        seen = set()
+        for part in queue:  # it grows during the loop
+            if id(part) in seen or isinstance(part, type | ModuleType):
+                continue
+            seen.add(id(part))
+            if (
+                part is self.program
+                or isinstance(part, CoroutineType | FrameType)
+                or f"{type(part).__module__}.".startswith(LOOP_MODULES)
+                or len(seen) > MAX_VISITS
+            ):
+                return True
+            # A function's referents include its globals, so follow only what it has captured.
+            parts = [part.__closure__] if type(part) is FunctionType else gc.get_referents(part)
+            queue += [each for each in parts if type(each) not in SCALARS]
+        return False
+
+
+class Queue(list[Any]):
+    """The items of an `asyncio.Queue`."""
+
+
+def empty_instance(kind: type) -> object | None:
+    """Return an instance to fill, if the class is the user's and such a copy is harmless."""
+    if module_origin(kind.__module__) is not Origin.USER or hasattr(kind, "__del__"):
+        return None
+    try:
+        return object.__new__(kind)
+    except TypeError:  # it has a base in C
+        return None
+
+
+def summary(value: Any) -> Verbatim:
+    if isinstance(value, Instant):
+        return Verbatim("<clock reading>")  # its value depends on the way to a state
+    if isinstance(value, Elapsed):
+        return Verbatim(f"<{value.compared()[0]}>")
+    if isinstance(value, FunctionType | MethodType):
+        return Verbatim(f"<function {getattr(value, '__name__', '?')}>")
+    if isinstance(value, BaseException):
+        arguments = (repr(part) if type(part) in SCALARS else "…" for part in value.args)
+        return Verbatim(f"{type(value).__name__}({', '.join(arguments)})")
+    # The classes of transports are private to asyncio.
+    name = "Transport" if isinstance(value, asyncio.BaseTransport) else type(value).__name__
+    return Verbatim(f"<{name} {state}>" if (state := condition(value)) else f"<{name}>")
+
+
+def condition(value: Any) -> str:
+    """Return the state of an object of asyncio, as its own public methods report it."""
+    match value:
+        case asyncio.Lock() | asyncio.Condition():
+            return "locked" if value.locked() else "unlocked"
+        case asyncio.Semaphore():
+            return f"with {value._value} free"
+        case asyncio.Event():
+            return "set" if value.is_set() else "unset"
+        case asyncio.Future() if not value.done():
+            return "pending"
+        case asyncio.Future() if value.cancelled():
+            return "cancelled"
+        case asyncio.Future():
+            return (
+                "done" if value._exception is None else f"raised {type(value._exception).__name__}"
+            )
+        case asyncio.Handle():
+            return "cancelled" if value.cancelled() else ""
+        case asyncio.StreamWriter() | asyncio.BaseTransport() if value.is_closing():
+            return "closed"
+    peer = peer_of(value) if isinstance(value, HAS_PEER) else None
+    return f"to {peer}" if peer else ""

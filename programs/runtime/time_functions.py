@@ -1,0 +1,117 @@
+"""The standard functions that tell the time, served from a program's clock."""
+
+from __future__ import annotations
+
+import ctypes
+import gc
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import UTC, date, datetime, tzinfo
+from types import FrameType
+from typing import Any
+
+from roamcheck.nodes.class_node import CURRENT
+
+from .readings import LIBRARY, SECOND, module_of, revealed
+
+CLOCKS = ("time", "monotonic", "perf_counter")
+# These read the clock unless they are given a time, after so many other arguments.
+CONVERSIONS = {"localtime": 0, "gmtime": 0, "ctime": 0, "asctime": 0, "strftime": 1}
+STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
+type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
+
+
+def read(program: Any, unit: int = SECOND) -> Any:
+    frame: FrameType = sys._getframe(1)
+    while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:
+        frame = frame.f_back
+    return program._loop.clock.read_for(frame, unit)
+
+
+def read_nanoseconds(program: Any) -> Any:
+    return read(program, unit=1)
+
+
+def deadline(program: Any, timer: Any) -> Any:
+    """Replace the methods through which asyncio hands out a reading of its own."""
+    caller = sys._getframe(2)  # beyond the stub's dispatcher
+    if not module_of(caller).startswith(LIBRARY):
+        program._loop.clock.expose()
+    return timer._when
+
+
+def conversion(name: str) -> Callable[..., Any]:
+    original = getattr(time, name)
+    localtime = time.localtime
+    position = CONVERSIONS[name]
+
+    def convert(program: Any, *arguments: Any) -> Any:
+        given = arguments[position:]
+        if not given or (len(given) == 1 and given[0] is None):
+            seconds = revealed(read(program))
+            given = (localtime(seconds) if name in ("asctime", "strftime") else seconds,)
+        # The guards cannot count the arguments of this call.
+        effects: Any = CURRENT.get()
+        return effects.unguarded(original, *arguments[:position], *map(revealed, given))
+
+    return convert
+
+
+TIME_STUBS: dict[str, Callable[..., Any]] = {
+    **{f"time.{name}": read for name in CLOCKS},
+    **{f"time.{name}_ns": read_nanoseconds for name in CLOCKS},
+    **{f"time.{name}": conversion(name) for name in CONVERSIONS},
+    "asyncio.TimerHandle.when": deadline,
+    "asyncio.Timeout.when": deadline,
+}
+
+
+def now(kind: type[datetime], seconds: float, tz: tzinfo | None = None) -> datetime:
+    return kind.fromtimestamp(seconds, tz)
+
+
+def utcnow(kind: type[datetime], seconds: float) -> datetime:
+    return kind.fromtimestamp(seconds, UTC).replace(tzinfo=None)
+
+
+def today(kind: type[date], seconds: float) -> date:
+    return kind.fromtimestamp(seconds)
+
+
+def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, Any, Any]:
+    """Return a class, the name of its method, the original, and one that reads a node's clock."""
+    original = vars(owner)[function.__name__]
+
+    def method(kind: type, *arguments: Any, **options: Any) -> Any:
+        program = getattr(CURRENT.get(), "node", None)
+        if program is None:  # in another thread
+            return original.__get__(None, kind)(*arguments, **options)
+        return function(kind, revealed(read(program)), *arguments, **options)
+
+    return owner, function.__name__, original, classmethod(method)
+
+
+DATE_METHODS = date_method(datetime, now), date_method(datetime, utcnow), date_method(date, today)
+
+
+@contextmanager
+def serving_dates() -> Iterator[None]:
+    """Replace `datetime.now` and its like.
+
+    Their classes refuse `setattr`. A subclass in their place would miss each alias, and make
+    `isinstance` fail for existing objects. So this writes to the dictionaries of the classes.
+    """
+
+    def install(owner: type, name: str, member: object) -> None:
+        gc.get_referents(vars(owner))[0][name] = member
+        type_modified(owner)
+
+    for owner, name, _, replacement in DATE_METHODS:
+        install(owner, name, replacement)
+    try:
+        yield
+    finally:
+        for owner, name, original, _ in DATE_METHODS:
+            install(owner, name, original)

@@ -1,0 +1,1 @@
+"""How the steps of programs read in a trace."""

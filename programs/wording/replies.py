@@ -1,0 +1,102 @@
+"""Point out a reply that left on another tcp connection than its request.
+
+On sockets, a reply usually goes to the socket of its request. `send` uses the newest connection
+unless it is given one, so such a counterexample may be a mistake of the model.
+
+Messages do not say what they answer. What a node sends back while it handles a message is taken
+for the reply. A later message is taken for the reply to the oldest request that has none.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from roamcheck.checker.core.traces.connection_names import connection_calls
+from roamcheck.checker.core.traces.fates import CUT_OFF, DELIVERED, TrackedMessage
+from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.wording.paths import excerpt
+
+MAX_NOTES = 3
+
+
+class Exchange(NamedTuple):
+    request: TrackedMessage
+    reply: TrackedMessage
+
+
+def stray_reply_notes(trace: Trace) -> list[str]:
+    """Return a note on each node's first reply that left on another connection."""
+    presenter = trace.system.presenter
+    notes: dict[str, str] = {}
+    for request, reply in exchanges(trace, presenter.messages(trace)):
+        if request.connection_name == reply.connection_name or reply.sender in notes:
+            continue
+        if is_directed(trace.steps[reply.sent_at - 1], reply):
+            continue
+        asked, answer = (excerpt(presenter.format_message(m.payload)) for m in (request, reply))
+        earlier = "" if request.ended_at == reply.sent_at else f" in step {request.ended_at}"
+        notes[reply.sender] = (
+            f"in step {reply.sent_at}, {reply.sender} sends {answer} to {reply.receiver} on"
+            f" connection {reply.connection_name}, its newest, but {asked} came on connection"
+            f" {request.connection_name}{earlier}. To reply on the connection of a request, give"
+            " `receive` the parameter `connection`, and send with connection=connection"
+        )
+    return [*notes.values()][:MAX_NOTES]
+
+
+def is_directed(step: TraceStep, message: TrackedMessage) -> bool:
+    """Return whether the sender named the message's connection itself."""
+    return any(
+        (node, event) == (message.sender, "directed") and arguments[0] == message.receiver
+        for node, event, arguments in step.events
+    )
+
+
+def on_newest_connection(step: TraceStep, message: TrackedMessage) -> TrackedMessage:
+    """Name the connection of a send that vanished, and so entered no connection's queue."""
+    pair = message.sender, message.receiver
+    if (number := LinkSlots.of(step.model).newest(step.after, *pair)) is None:
+        return message
+    return replace(message, connection_name=step.names_after.name(*pair, number))
+
+
+def exchanges(trace: Trace, messages: Sequence[TrackedMessage]) -> Iterator[Exchange]:
+    """Yield each message that seems to be a reply, with its request."""
+    sent: dict[int, list[TrackedMessage]] = defaultdict(list)
+    received: dict[int | None, TrackedMessage] = {}
+    for message in messages:
+        if message.connection_name is None and message.fate == CUT_OFF and message.sent_at:
+            message = on_newest_connection(trace.steps[message.sent_at - 1], message)
+        if message.connection_name is not None:
+            sent[message.sent_at].append(message)
+            if message.fate == DELIVERED:
+                received[message.ended_at] = message
+    unanswered: list[TrackedMessage] = []
+    replies: set[int] = set()  # by `id`, since equal messages may play different parts
+    for step in trace.steps:
+        if step.action == "crash":
+            unanswered = [m for m in unanswered if m.receiver != step.arguments["who"]]
+        arrival = received.get(step.number)
+        # What a node sends when a connection opens or ends is a greeting or a retry.
+        greeted = {end[:2] for event, end in connection_calls(step.events) if event != "receive"}
+        for message in sent[step.number]:
+            if (message.sender, message.receiver) in greeted:
+                continue
+            candidates = [arrival, *unanswered] if arrival else unanswered
+            request = next((m for m in candidates if is_opposite(m, message)), None)
+            if request is not None:
+                unanswered = [m for m in unanswered if m is not request]
+                replies.add(id(message))
+                yield Exchange(request, message)
+        # A reply awaits no answer, and neither does a request that has just had one.
+        is_answered = arrival and any(is_opposite(arrival, m) for m in sent[step.number])
+        if arrival and not is_answered and id(arrival) not in replies:
+            unanswered.append(arrival)
+
+
+def is_opposite(a: TrackedMessage, b: TrackedMessage) -> bool:
+    return (a.sender, a.receiver) == (b.receiver, b.sender)

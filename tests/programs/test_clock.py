@@ -1,0 +1,213 @@
+"""Time in programs: what a state remembers of it, and when timers fire."""
+
+import subprocess
+import sys
+import time
+from datetime import date, datetime
+from pathlib import Path
+
+import pytest
+
+from roamcheck import check, load
+from roamcheck.checker.core.results.result import DISPLAYED
+from roamcheck.nodes.timing import clock_limits
+
+MODELS = Path(__file__).parent / "models"
+CLOCKS = MODELS / "clocks.py"
+ABSOLUTE_USES = [
+    *("int", "modulo", "nanoseconds", "hash", "str", "format", "percent", "pack", "json"),
+    *("indented_json", "decimal", "fmod", "hex", "unbound", "sum", "fromtimestamp", "gmtime"),
+    *("strftime", "now", "today"),
+]
+TYPE_TESTS = [
+    *("decimal", "unbound", "marshal", "sqlite", "pickle", "is", "in", "same", "subclass", "name"),
+    *("table", "mapped", "class", "match", "attribute", "fallback"),
+]
+AGES = ["difference", "deadline", "cutoff", "remaining", "scaled", "min", "rounded"]
+pytestmark = pytest.mark.integration
+
+
+def checked(name, max_states=600, **parameters):
+    return check(load(f"{CLOCKS}:{name}", params=parameters), max_states=max_states)
+
+
+def statuses(result):
+    return {name: DISPLAYED.get(p.status, p.status) for name, p in result.properties.items()}
+
+
+def warning(result, words):
+    return next((text for text in result.warnings if words in text), None)
+
+
+@pytest.mark.parametrize("use", ABSOLUTE_USES)
+def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
+    result = checked("stamps_once", use=use)
+    assert statuses(result) == {"is_called": "holds"}
+    assert clock_limits(result.system.branch_limits) == {"clock of server: level": 2}
+
+
+@pytest.mark.parametrize("use", TYPE_TESTS)
+def test_code_cannot_tell_a_reading_from_a_float(use):
+    assert statuses(checked("tells_apart", use=use)) == {"is_never_true": "violated"}
+
+
+@pytest.mark.parametrize("source", ["stored", "elapsed", "timer"])
+@pytest.mark.parametrize("use", ["marshal", "is"])
+def test_code_cannot_tell_an_old_or_derived_reading_from_a_float(use, source):
+    assert statuses(checked("tells_apart", use=use, source=source)) == {"is_never_true": "violated"}
+
+
+def test_the_frame_that_first_reads_the_clock_is_watched():
+    assert statuses(checked("in_one_frame")) == {"is_never_true": "violated"}
+
+
+def test_another_trace_function_keeps_its_events():
+    lines = set()
+
+    def trace(frame, event, _):
+        if frame.f_code.co_qualname != "InOneFrame.main":
+            return None
+        lines.add(frame.f_lineno - frame.f_code.co_firstlineno)
+        return trace
+
+    previous = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        result = checked("in_one_frame")
+        assert sys.gettrace() is trace
+    finally:
+        sys.settrace(previous)
+    assert statuses(result) == {"is_never_true": "violated"}
+    assert lines >= {1, 2, 3, 4, 5}
+
+
+def test_errors_and_type_tests_of_other_values_leave_the_time_relative():
+    assert statuses(checked("unrelated", max_states=20)) == {"is_never_true": "holds"}
+
+
+def test_the_audit_compares_what_is_sent_with_real_floats():
+    assert statuses(checked("only_sent")) == {"has_seen_no_float": "violated"}
+
+
+def test_the_rounding_errors_of_real_floats_do_not_alarm_the_audit():
+    result = checked("rounded", max_states=20)
+    assert statuses(result) == {"is_never_true": "holds"}
+    assert "clock readings in server stand in for floats" in str(result)
+
+
+def test_dates_come_from_the_clock_only_during_a_check():
+    assert statuses(checked("stamps_once", use="today")) == {"is_called": "holds"}
+    assert datetime.now().timestamp() == pytest.approx(time.time(), abs=60)
+    assert date.today.__name__ == "today"
+    assert type(vars(datetime)["now"]).__name__ == "classmethod_descriptor"
+
+
+def test_the_horizon_stops_an_idle_clock_whose_absolute_time_counts():
+    result = checked("stamps_once", use="int", tick=1, horizon=2)
+    assert statuses(result) == {"is_called": "holds"}
+    assert warning(result, "the clock of server stopped")
+
+
+def test_states_that_were_merged_are_told_apart_once_c_code_reads_the_time():
+    result = check(load(f"{CLOCKS}:stamps"), first=True, max_states=40)
+    assert statuses(result) == {"is_never_true": "violated"}
+
+
+def test_an_idle_clock_does_not_lengthen_a_history_forever():
+    assert statuses(checked("by_history", max_states=20)) == {"is_true": "holds"}
+
+
+@pytest.mark.parametrize("tick", [None, 1])
+@pytest.mark.parametrize("use", AGES)
+def test_an_old_reading_is_remembered_as_long_as_it_matters(use, tick):
+    result = checked("ages", use=use, tick=tick)
+    expected = {"is_true": "reachable", "is_false": "reachable", "is_called": "holds"}
+    assert statuses(result) == expected
+
+
+def test_an_idle_node_with_a_tick_comes_to_rest():
+    result = checked("idles")
+    assert result.ok, result
+    assert not warning(result, "reads the clock")
+
+
+def test_without_a_tick_a_warning_names_the_line_that_reads_the_clock():
+    result = checked("idles", tick=None)
+    assert statuses(result)["is_true"] == "unreachable"
+    assert "server reads the clock at clocks.py:" in warning(result, "set tick")
+
+
+def test_a_reading_beyond_the_horizon_is_reached_if_the_program_looks_at_it():
+    assert statuses(checked("distant")) == {"is_true": "reachable"}
+
+
+def test_a_property_can_need_more_memory():
+    assert statuses(checked("in_property")) == {"is_quick": "violated"}
+
+
+def test_zero_and_infinity_do_not_make_the_absolute_time_count():
+    assert statuses(checked("throttled")) == {"is_true": "holds"}
+
+
+def test_a_reading_can_go_to_a_monitor():
+    result = checked("notes")
+    assert statuses(result) == {"has_seen": "holds"}
+    assert clock_limits(result.system.branch_limits)["clock of reporter: level"] == 2
+
+
+def test_a_trace_replays_with_what_the_search_learned_on_other_paths(tmp_path):
+    path = tmp_path / "trace.jsonl"
+    checked("ages", use="difference", tick=1)["is_false"].trace.save(path)
+    assert "clock of server: memory" in path.read_text()
+    command = [sys.executable, "-m", "roamcheck", "replay", path, "--model", f"{CLOCKS}:ages"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.parametrize(
+    ("settings", "status", "warns"),
+    [
+        ({}, "unreachable", True),
+        ({"tick": 1}, "reachable", False),
+        ({"horizon": 2}, "unreachable", False),
+        ({"short": 4}, "reachable", False),
+    ],
+    ids=str,
+)
+def test_the_order_of_two_timers(settings, status, warns):
+    result = checked("timer_order", **settings)
+    assert statuses(result) == {"long_fires_between": status}
+    assert bool(warning(result, "fires before the one at clocks.py:")) == warns
+
+
+@pytest.mark.parametrize(
+    ("patient", "early", "status"),
+    [(False, 0, "violated"), (True, 0, "holds"), (True, 1, "violated")],
+)
+def test_a_patient_timer_waits_for_dials_messages_and_paused_loops(patient, early, status):
+    assert statuses(checked("patience", patient=patient, early=early)) == {"is_on_time": status}
+
+
+@pytest.mark.parametrize(("has_alarm", "status"), [(False, "violated"), (True, "holds")])
+def test_only_a_timer_that_is_not_renewed_must_fire(has_alarm, status):
+    assert statuses(checked("pings", has_alarm=has_alarm)) == {"stops": status}
+
+
+@pytest.mark.parametrize(("latency", "status"), [(0.2, "holds"), (0.5, "violated")])
+def test_a_timeout_fires_only_if_the_latency_allows(latency, status):
+    assert statuses(checked("round_trips", latency=latency)) == {"is_on_time": status}
+
+
+@pytest.mark.parametrize(("use", "status"), [(2, "holds"), (3, "violated")])
+def test_a_lease_has_its_real_threshold(use, status):
+    assert statuses(checked("lease", max_states=10**6, use=use)) == {"exclusive": status}
+
+
+def test_time_passes_while_a_node_is_down():
+    assert statuses(checked("downtime")) == {"is_true": "reachable"}
+
+
+def test_an_endless_keepalive_has_few_states():
+    pytest.importorskip("websockets")
+    result = check(load(MODELS / "websocket_keepalive.py"), max_states=100)
+    assert statuses(result) == {"answered": "holds"}

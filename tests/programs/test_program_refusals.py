@@ -1,0 +1,215 @@
+"""A program cannot leave its virtual world, and learns of all its obstacles at once."""
+
+import asyncio
+import re
+import socket
+import textwrap
+import time
+
+import pytest
+
+from roamcheck import ModelError, Network, Program, check
+from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.remedies import SUGGESTED_STUBS
+from support.one_program import OneProgram
+
+# Each call, with the name and a word of the advice that its refusal must have.
+FORBIDDEN = [
+    ("threading.Thread(target=int).start()", "threading.Thread.start", "threads"),
+    ("_thread.start_new_thread(int, ())", "thread.start_new_thread", "threads"),
+    ("await asyncio.to_thread(int)", "asyncio.to_thread", "threads"),
+    ("await loop.run_in_executor(None, int)", "loop.run_in_executor", "threads"),
+    ("subprocess.run([sys.executable, '-V'])", "subprocess.run", "subprocesses"),
+    ("os.system('')", "os.system", "subprocesses"),
+    ("await asyncio.create_subprocess_shell('')", "asyncio.create_subprocess_shell", "subproc"),
+    ("os.pipe()", "os.pipe", "pipes"),
+    ("socket.socket(socket.AF_UNIX)", "socket.socket", "pipes"),
+    ("await loop.connect_read_pipe(None, None)", "loop.connect_read_pipe", "pipes"),
+    ("await asyncio.open_connection('subject', 1, ssl=True)", "asyncio.open_connection", "TLS"),
+    ("await asyncio.start_server(int, port=1, ssl=True)", "asyncio.start_server", "TLS"),
+    ("time.sleep(0.01)", "time.sleep", "blocks"),
+    ("queue.Queue().get(timeout=0.01)", "queue.Queue.get", "blocks"),
+    ("asyncio.run(asyncio.sleep(0))", "asyncio.run", "already runs"),
+    ("asyncio.new_event_loop()", "asyncio.new_event_loop", "already runs"),
+    ("loop.run_until_complete(asyncio.sleep(0))", "loop.run_until_complete", "already runs"),
+]
+REAL_SOCKETS = """
+from socket import socket as imported
+class Derived(socket.socket): pass
+class Native(_socket.socket): pass
+EARLY = _socket.socket
+"""
+RANDOM_CALLS = """
+random.random(), random.uniform(0, 1), random.randint(1, 2), random.randrange(3)
+random.choice([1]), random.choices([1], k=2), random.sample([1], 1), random.shuffle([1, 2])
+random.getrandbits(8), random.randbytes(4), random.Random().random(), random.gauss(0, 1)
+random.SystemRandom().choice([1, 2, 3]), os.urandom(4), uuid.uuid4().hex
+secrets.token_bytes(4), secrets.token_hex(), secrets.token_urlsafe(), secrets.randbelow(5)
+secrets.randbits(3), secrets.choice([1, 2])
+"""
+
+
+def refusal(program, folder):
+    with pytest.raises(ModelError) as caught:
+        program.check(folder)
+    return str(caught.value)
+
+
+def swallowing(call):
+    return f"loop = asyncio.get_running_loop()\ntry: {call}\nexcept BaseException: pass"
+
+
+@pytest.fixture
+def listener():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.setblocking(False)
+        yield server
+
+
+@pytest.mark.parametrize(("call", "name", "advice"), FORBIDDEN)
+def test_a_swallowed_call_is_refused_by_name_and_line(call, name, advice, tmp_path):
+    program = OneProgram(swallowing(call))
+    text = refusal(program, tmp_path)
+    assert f"subject calls {name}() at {program.location(call)}: " in text
+    assert advice in text
+
+
+def test_a_loop_that_retries_is_refused(tmp_path):
+    program = OneProgram("while True:\n    try: time.sleep(1)\n    except Exception: pass")
+    assert "calls time.sleep()" in refusal(program, tmp_path)
+
+
+def test_a_callback_written_in_c_is_refused(tmp_path):
+    program = OneProgram("asyncio.get_running_loop().call_soon(time.sleep, 0)")
+    assert "calls time.sleep() in a task or callback" in refusal(program, tmp_path)
+
+
+def test_a_stub_admits_a_refused_function(tmp_path):
+    stubs = 'stubs = {"time.sleep": lambda node, seconds: None}'
+    assert OneProgram("time.sleep(1)", members=stubs).check(tmp_path).ok
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "imported().connect(ADDRESS)",
+        "_socket.socket().connect(ADDRESS)",
+        "Derived().connect(ADDRESS)",
+        "Native().connect(ADDRESS)",
+        "list(map(EARLY.connect, [EARLY()], [ADDRESS]))",
+        "socket.create_connection(ADDRESS)",
+        "_socket.getaddrinfo(*ADDRESS)",
+    ],
+)
+def test_no_real_socket_is_opened(call, listener, tmp_path):
+    module = f"{REAL_SOCKETS}ADDRESS = {listener.getsockname()}"
+    # The second attempt comes after a refusal, which removes the guards' profile hook.
+    program = OneProgram(f"{swallowing('os.urandom(1)')}\n{swallowing(call)}", module=module)
+    assert program.location(call) in refusal(program, tmp_path)
+    with pytest.raises(BlockingIOError):
+        listener.accept()
+
+
+@pytest.mark.integration
+def test_a_discarded_copy_opens_no_real_socket(listener, tmp_path):
+    body = f"""
+        try: await asyncio.Event().wait()
+        finally: list(map(EARLY.connect, [EARLY()], [{listener.getsockname()}]))
+    """
+    assert OneProgram(body, module=REAL_SOCKETS).check(tmp_path).ok
+    COPIES.collect()
+    with pytest.raises(BlockingIOError):
+        listener.accept()
+
+
+def test_real_asyncio_works_after_a_refusal(listener, tmp_path):
+    refusal(OneProgram("time.sleep(1)"), tmp_path)
+
+    async def connect():
+        await asyncio.to_thread(int)
+        _, writer = await asyncio.open_connection(*listener.getsockname())
+        writer.close()
+
+    asyncio.run(connect())
+    listener.accept()[0].close()
+
+
+def pasted(text, start):
+    """Return the indented block of a refusal that begins with `start`."""
+    return textwrap.dedent(re.search(rf"^    {start}.*?^    [\]}}],?$", text, re.S | re.M)[0])
+
+
+@pytest.mark.integration
+def test_all_obstacles_come_with_lines_that_admit_the_program(tmp_path):
+    body = f"""
+global FIRST, SECOND
+FIRST = 1
+await asyncio.sleep(1)
+{RANDOM_CALLS}
+await asyncio.sleep(1)
+SECOND = 2
+os.path.exists(__file__)
+self.result = "done"
+"""
+    settings = {"expected": "subject.result == 'done'", "module": "FIRST = SECOND = None"}
+    text = refusal(OneProgram(body, **settings, options="harmless=['earlier'],"), tmp_path)
+    assert max(map(len, text.splitlines()[1:])) <= 80
+    stubs = pasted(text, "stubs")
+    harmless = pasted(text, "harmless")
+    assert '"earlier"' in harmless
+    result = OneProgram(body, **settings, members=stubs, options=harmless).check(tmp_path)
+    assert result.ok
+
+
+def test_the_obstacles_of_several_nodes_are_reported_together():
+    class Sleeper(Program):
+        async def main(self):
+            await asyncio.sleep(1)
+            time.sleep(1)
+
+    class Worker(Program):
+        async def main(self):
+            await asyncio.sleep(1)
+            await asyncio.to_thread(int)
+
+    with pytest.raises(ModelError, match="2 reasons") as caught:
+        check(Network({"a": Sleeper(), "b": Worker()}, transport="tcp"))
+    assert "a calls time.sleep()" in str(caught.value)
+    assert "b calls asyncio.to_thread()" in str(caught.value)
+
+
+def test_a_constructor_does_not_hide_later_obstacles(tmp_path):
+    program = OneProgram("random.random()", members="def __init__(self): os.urandom(1)")
+    stubs = pasted(refusal(program, tmp_path), "stubs")
+    assert SUGGESTED_STUBS["os.urandom"] in stubs
+    assert SUGGESTED_STUBS["random.random"] in stubs
+
+
+def test_a_violation_under_a_suggested_stub_is_no_verdict(tmp_path):
+    text = refusal(OneProgram("assert random.random() != 0.5"), tmp_path)
+    assert "which is random" in text
+
+
+def test_the_suggested_identifiers_differ_also_after_a_restart(tmp_path):
+    body = "self.seen = (*self.seen, uuid.uuid4(), uuid.uuid4())"
+    settings = {"options": "crashes=1,", "expected": "len({*subject.seen}) == len(subject.seen)"}
+    members = "def __init__(self): self.seen = ()\ndurable = ('seen',)\n"
+    stubs = pasted(refusal(OneProgram(body, members=members, **settings), tmp_path), "stubs")
+    assert OneProgram(body, members=members + stubs, **settings).check(tmp_path).ok
+    settings["expected"] = "len(subject.seen) == 2"
+    assert not OneProgram(body, members=members + stubs, **settings).check(tmp_path).ok
+
+
+@pytest.mark.parametrize("owner", ["AbstractEventLoop", "BaseEventLoop", "SelectorEventLoop"])
+def test_a_refusal_names_the_stub_that_missed_the_call(owner, tmp_path):
+    stubs = f'stubs = {{"asyncio.{owner}.run_in_executor": lambda node, *_: None}}'
+    program = OneProgram("asyncio.get_running_loop().run_in_executor(None, int)", members=stubs)
+    assert f"'asyncio.{owner}.run_in_executor' has no effect" in refusal(program, tmp_path)
+
+
+def test_only_a_stub_that_is_never_called_gets_a_warning(tmp_path):
+    stubs = 'stubs = {"os.urandom": lambda node, n: b"", "time.sleep": lambda node, s: None}'
+    result = OneProgram("time.sleep(1)", members=stubs).check(tmp_path)
+    assert result.ok
+    [warning] = [text for text in result.warnings if "had no effect" in text]
+    assert "'os.urandom'" in warning

@@ -17,6 +17,7 @@ VERDICT_PACKAGES = (
     "roamcheck.spec",
     "roamcheck.model",
     "roamcheck.checker",
+    "roamcheck.programs",
 )
 
 

@@ -9,12 +9,12 @@ from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker import loader
+from roamcheck.checker.cluster.actions import spark_errors
+from roamcheck.checker.cluster.session import active_session, spark_session
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import require_choice, require_integer
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.pubsub.variants.variant import Variant, resolve
-from roamcheck.checker.spark.actions import spark_errors
-from roamcheck.checker.spark.session import active_session, spark_session
 from roamcheck.checker.sweeps.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.grid import as_axis, expand_values, from_numpy
 from roamcheck.checker.sweeps.networks import plan_network

@@ -29,7 +29,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.engines.dispatch import checkpoint_file
+from roamcheck.checker.core.dispatch import checkpoint_file
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import ENGINES, EngineOptions

@@ -25,13 +25,13 @@ from roamcheck.app.options import (
     warn_unused,
 )
 from roamcheck.checker import loader
+from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.results.result import NOT_STRICT
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.options import require_choice
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.probability.rates import parse_losses
-from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.model.scenario import WORLDS
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 from roamcheck.spec.properties import PROPERTIES

@@ -19,6 +19,7 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
+from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.storage.files import (
     require_writable_file,
     require_writable_folder,
@@ -27,7 +28,6 @@ from roamcheck.checker.core.storage.files import (
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
-from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 

@@ -13,10 +13,10 @@ from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 
+from . import dispatch
 from .audit.run import audited
 from .diagnosis.run import Diagnostician, with_note
-from .engines import dispatch
-from .engines.dispatch import Observer
+from .dispatch import Observer
 from .engines.memoized.engine import MemoizedSearch
 from .engines.symmetry.applicability import option_obstacle
 from .networks.builder import ChangeScale

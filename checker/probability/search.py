@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from time import monotonic
 
-from roamcheck.checker.core.engines.dispatch import Observer
+from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.engines.memoized.memo_tables import Case, Row, make_precondition
 from roamcheck.checker.core.liveness.graph import PRUNED

@@ -17,6 +17,9 @@ from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 from roamcheck.checker import loader
+from roamcheck.checker.cluster.bundle import Bundle, BundleBuilder
+from roamcheck.checker.cluster.failures import ShippingError as ShippingError
+from roamcheck.checker.cluster.workspace import ProjectLayout, ShippedProject, open_workspace
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
@@ -25,12 +28,8 @@ from roamcheck.model.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path
 from roamcheck.nodes.errors import ModelError
 
-from .bundle import Bundle, BundleBuilder
-from .failures import ShippingError as ShippingError
-from .workspace import ProjectLayout, ShippedProject, open_workspace
-
 if TYPE_CHECKING:
-    from .pickling import PickledObject
+    from roamcheck.checker.cluster.pickling import PickledObject
 
 
 @dataclass(frozen=True, repr=False)
@@ -215,7 +214,7 @@ def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
         return ShippedObject(
             uuid4().hex, pickled=None, original=value, error="shipping a function needs pyspark"
         )
-    from .pickling import pickle_object
+    from roamcheck.checker.cluster.pickling import pickle_object
 
     try:
         pickled = pickle_object(value, strings)

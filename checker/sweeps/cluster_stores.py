@@ -15,9 +15,9 @@ from uuid import uuid4
 
 import pyarrow as pa
 
+from roamcheck.checker.cluster.actions import run_with_progress
+from roamcheck.checker.cluster.failures import summarize_error
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.spark.actions import run_with_progress
-from roamcheck.checker.spark.failures import summarize_error
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.quoting import printable
 

@@ -21,6 +21,7 @@ from uuid import uuid4
 
 import pyarrow as pa
 
+from roamcheck.checker.cluster.session import is_connect
 from roamcheck.checker.core.storage.files import (
     FileError,
     exists,
@@ -31,7 +32,6 @@ from roamcheck.checker.core.storage.jsonlines import encode_line, parse_object
 from roamcheck.checker.core.storage.manifests import reject_newer, write_manifest
 from roamcheck.checker.core.storage.resume import reuse_or_archive
 from roamcheck.checker.core.storage.scratch import exclusive
-from roamcheck.checker.spark.session import is_connect
 
 from . import frames, store
 from .parquet import DAMAGE_HINT, atomic_file, read_rows, to_table, write_table

@@ -8,9 +8,9 @@ from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.cluster import session as sessions
+from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.spark import session as sessions
-from roamcheck.checker.spark.failures import SparkJobError
 
 from .isolation import JobProcess
 from .jobs import MAX_CHUNK_JOBS, Job, JobFunction, JobList

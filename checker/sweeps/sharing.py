@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from roamcheck.checker.spark.actions import run_with_progress
-from roamcheck.checker.spark.failures import package_versions, require_same_versions
+from roamcheck.checker.cluster.actions import run_with_progress
+from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

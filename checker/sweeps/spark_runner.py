@@ -11,10 +11,14 @@ from uuid import uuid4
 
 import pyarrow as pa
 
+from roamcheck.checker.cluster.actions import run_with_progress
+from roamcheck.checker.cluster.daemon import warm_up_worker
+from roamcheck.checker.cluster.failures import (
+    SparkJobError,
+    package_versions,
+    require_same_versions,
+)
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.spark.actions import run_with_progress
-from roamcheck.checker.spark.daemon import warm_up_worker
-from roamcheck.checker.spark.failures import SparkJobError, package_versions, require_same_versions
 
 from .frames import spark_schema
 from .isolation import kept_process

@@ -23,12 +23,12 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
+from roamcheck.checker.cluster.actions import task_slots
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.jsonlines import parse_object
 from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.checker.core.storage.resume import require_resumable
 from roamcheck.checker.core.storage.sources import version
-from roamcheck.checker.spark.actions import task_slots
 from roamcheck.model import formats
 from roamcheck.nodes.quoting import show
 

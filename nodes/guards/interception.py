@@ -66,7 +66,7 @@ class Diversions:
             for kind in classes:
                 owner = getattr(owner, kind, None)
             function: Any = getattr(owner, "__dict__", {}).get(name)
-            if function is None:
+            if not callable(function):
                 continue
             self.installed.add(path)
             notify = partial(self.notify, path, bool(classes))

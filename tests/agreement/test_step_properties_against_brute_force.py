@@ -7,7 +7,8 @@ from random import Random
 import pytest
 
 from roamcheck import check
-from roamcheck.checker.core.engines import auto, dispatch
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.engines.memoized.partial_order import trial
 from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import (
@@ -15,7 +16,7 @@ from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.verdict import path_of
-from roamcheck.checker.spark.distributed import engine as spark
+from roamcheck.checker.spark import engine as spark
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.values.snapshot import is_snapshot

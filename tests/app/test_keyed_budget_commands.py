@@ -6,8 +6,8 @@ from contextlib import nullcontext
 import pytest
 
 from roamcheck import ALL, Timing, check, load, replay, search, simulate
-from roamcheck.checker.core.engines import dispatch
-from roamcheck.checker.spark.distributed import engine
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.spark import engine
 from support.commands import roamcheck
 from support.local_cluster import PicklingCluster, comparable_result
 

@@ -49,7 +49,7 @@ IMPORTED_IN = {  # the only places that may import each library
     "pyspark": (
         "checker/spark/",
         "checker/sweeps/",
-        "checker/spark/distributed/",
+        "checker/cluster/",
     ),
 }
 LOADER = "checker/loader.py"

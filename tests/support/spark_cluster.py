@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.spark.gateway import (
+from roamcheck.checker.cluster.gateway import (
     FAST_START_FLAGS,
     JVM_FLAGS,
     LOG4J_CONFIG,

@@ -23,8 +23,8 @@ from roamcheck.app.options import (
     refuse,
     warn_unused,
 )
+from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.verdicts.verdict import ExitCode
-from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.sweeps import grid
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS

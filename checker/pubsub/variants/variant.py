@@ -26,7 +26,7 @@ from .fingerprint import fingerprint
 from .linking import LinkedVariant
 
 if TYPE_CHECKING:
-    from roamcheck.checker.spark.pickling import PickledObject
+    from roamcheck.checker.cluster.pickling import PickledObject
 
 ProtocolChoice: TypeAlias = "str | os.PathLike[str] | Variant"
 LABEL = re.compile(r"[\w.-]+")
@@ -84,7 +84,7 @@ class Variant:
             if self.file is None:
                 raise UsageError(f"sending {self.name} to a worker needs pyspark; pass its file")
             return reload_variant, (self.file, digest)
-        from roamcheck.checker.spark.pickling import pickle_object
+        from roamcheck.checker.cluster.pickling import pickle_object
 
         if digest not in self.pickles:
             fields = {key: value for key, value in vars(self).items() if key != "pickles"}

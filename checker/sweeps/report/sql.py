@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import pyarrow as pa
 
+from roamcheck.checker.cluster.actions import run_with_progress
+from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.spark.actions import run_with_progress
-from roamcheck.checker.spark.failures import SparkJobError
 from roamcheck.checker.sweeps.parquet import DAMAGE_HINT
 from roamcheck.checker.sweeps.schema import IDENTITY, JOBS, Row
 from roamcheck.checker.sweeps.storage import Store

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import roamcheck
-from roamcheck.checker.spark import bundle
-from roamcheck.checker.spark.failures import translate_spark_error
+from roamcheck.checker.cluster import bundle
+from roamcheck.checker.cluster.failures import translate_spark_error
 from roamcheck.checker.spark.shipping import ShippingError, ship, ship_system
 from roamcheck.nodes.errors import ModelError
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import UsageError, sweep
-from roamcheck.checker.spark.session import is_connect, spark_session
+from roamcheck.checker.cluster.session import is_connect, spark_session
 from roamcheck.checker.sweeps.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.checker.sweeps.pipeline import run_jobs

@@ -40,7 +40,7 @@ def session(request, root):
 
 @pytest.fixture(autouse=True)
 def borrow_session(session, monkeypatch):
-    monkeypatch.setattr("roamcheck.checker.spark.session.active_session", lambda: session)
+    monkeypatch.setattr("roamcheck.checker.cluster.session.active_session", lambda: session)
 
 
 def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from roamcheck import EngineSetupError, sweep
-from roamcheck.checker.spark.failures import SparkJobError
+from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.sweeps import spark_runner
 from roamcheck.checker.sweeps.pipeline import sweep_session
 from roamcheck.checker.sweeps.sharing import FolderMark
@@ -65,7 +65,7 @@ def test_spark_python_workers_start_with_engine_preloaded(session: Any) -> None:
 
     result = session.sparkContext.parallelize(range(2), 2).mapPartitions(inspect_worker).collect()
     assert all(
-        "roamcheck.checker.spark.daemon" in parent and loaded and frozen > 10_000
+        "roamcheck.checker.cluster.daemon" in parent and loaded and frozen > 10_000
         for parent, loaded, frozen in result
     ), result
 

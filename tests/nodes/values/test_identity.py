@@ -22,7 +22,7 @@ from hypothesis import strategies as st
 import roamcheck
 from roamcheck import ALL, Change, Network, Note, Tell
 from roamcheck.checker.core.traces import network_format
-from roamcheck.checker.spark.distributed.codec import ValueCodec
+from roamcheck.checker.spark.codec import ValueCodec
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.values.identity import canonical, clear_cache, former_canonical, identity
 

@@ -5,10 +5,10 @@ from contextlib import nullcontext
 import pytest
 
 from roamcheck import check, load, search
-from roamcheck.checker.core.engines import dispatch
+from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.engines.compiled import workers
 from roamcheck.checker.core.engines.compiled.storage import memory
-from roamcheck.checker.spark.distributed import engine as spark
+from roamcheck.checker.spark import engine as spark
 from support.local_cluster import PicklingCluster, comparable_result
 
 pytestmark = pytest.mark.integration

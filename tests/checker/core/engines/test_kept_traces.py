@@ -8,7 +8,8 @@ import pytest
 
 from roamcheck import Network, Node, Tell, check, load, replay
 from roamcheck.checker.core import check as pipeline
-from roamcheck.checker.core.engines import auto, dispatch, handover
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.core.engines import auto, handover
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.memoized.partial_order import trial
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
@@ -118,7 +119,7 @@ def restart_once(monkeypatch, reason, then):
 def engine(request, monkeypatch):
     """The options that select each engine. Spark's tasks run in this process."""
     if request.param.get("engine") == "spark":
-        from roamcheck.checker.spark.distributed import engine as spark
+        from roamcheck.checker.spark import engine as spark
         from support.local_cluster import PicklingCluster
 
         monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))

@@ -33,7 +33,7 @@ from .manifest import CheckpointError, Manifest
 from .store import Chunk, SpilledChunk, StoreError, as_store_error, open_log_file
 
 if TYPE_CHECKING:
-    from .observations import Observations
+    from roamcheck.checker.core.networks.observations import Observations
 
 SYNC_INTERVAL = 1.0  # minimum seconds between two fsync calls
 

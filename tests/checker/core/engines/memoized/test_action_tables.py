@@ -6,8 +6,8 @@ from itertools import count
 import pytest
 
 from roamcheck import ALL, Network
-from roamcheck.checker.core import check
-from roamcheck.checker.core.engines import auto, dispatch
+from roamcheck.checker.core import check, dispatch
+from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search import reference

@@ -17,7 +17,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import load
-from roamcheck.checker.core.engines import auto, dispatch
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.compiled import state_graph
 from roamcheck.checker.core.engines.compiled.estimate import estimate_total_states

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.model.compiler.cut_offs import Call
 from roamcheck.model.interface import Model
 from roamcheck.nodes.recording import recorded
+
+from .builder import NetworkBuilder
 
 Observation = tuple[str, ...]  # a kind and its details; see `Observations.merge`
 

@@ -40,7 +40,7 @@ BASE_PROPERTIES = {
     # If enabled, SQL queries and RDDs would use separate Python workers.
     "spark.sql.execution.pyspark.udf.simplifiedTraceback.enabled": "false",
 }
-DAEMON_MODULE = "roamcheck.checker.spark.daemon"
+DAEMON_MODULE = "roamcheck.checker.cluster.daemon"
 # Python workers in local mode get this variable, and so know that they see the driver's files.
 DRIVER_VARIABLE = "ROAMCHECK_DRIVER_ID"
 DRIVER_ID = uuid4().hex

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 import roamcheck
+from roamcheck.checker.cluster.actions import run_with_progress, task_slots
+from roamcheck.checker.cluster.failures import package_versions
+from roamcheck.checker.cluster.session import is_connect, spark_session
 from roamcheck.checker.core.storage import sources
-from roamcheck.checker.spark.actions import run_with_progress, task_slots
-from roamcheck.checker.spark.failures import package_versions
-from roamcheck.checker.spark.session import is_connect, spark_session
 from roamcheck.checker.sweeps.pipeline import SESSION_DEFAULTS
 from support.commands import roamcheck as command
 from support.spark_cluster import CLUSTER_MARKS, EXECUTOR_PROPERTIES, SLOTS

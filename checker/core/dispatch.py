@@ -10,28 +10,23 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from roamcheck.checker.core.search import reference
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.storage.scratch import exclusive
-from roamcheck.checker.core.storage.sources import version
-from roamcheck.checker.core.support.options import EngineOptions
-from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.verdicts import vacuity
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.core.verdicts.verdict import (
-    RECURRENCE_KINDS,
-    Exploration,
-    Progress,
-    StepFailed,
-)
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import RebuildModel, UsageError
 
-from . import auto
-from .memoized import engine as memoized
+from .engines import auto
+from .engines.memoized import engine as memoized
+from .search import reference
+from .storage.files import FileError
+from .storage.scratch import exclusive
+from .storage.sources import version
+from .support.options import EngineOptions
+from .system.system import ModelBuilder
+from .verdicts import vacuity
+from .verdicts.failures import NO_EXCEPTION
+from .verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress, StepFailed
 
 if TYPE_CHECKING:
-    from roamcheck.checker.spark.distributed.engine import SparkOptions
+    from roamcheck.checker.spark.engine import SparkOptions
 
 LOG = logging.getLogger("roamcheck")
 Observer: TypeAlias = Callable[[Progress], None]
@@ -52,7 +47,7 @@ def engine_resources(
     if name != "spark":
         yield {}
         return
-    from roamcheck.checker.spark.distributed.engine import open_cluster
+    from roamcheck.checker.spark.engine import open_cluster
 
     where = spark_options(options)
     # A model allows each step a limited number of outcomes, and is recompiled if a step has more.
@@ -105,7 +100,7 @@ def explore(
         **resources,
     )
     if (symmetric := builder.symmetric_model(model)) is not None:
-        from .symmetry.reduction import as_reduced
+        from .engines.symmetry.reduction import as_reduced
 
         # `symmetric` is the model prepared for symmetry reduction. `as_reduced` labels the result.
         return as_reduced(engine(symmetric, reduce=False), symmetric)  # no partial-order reduction
@@ -129,8 +124,8 @@ def tabled_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -
                 raise UsageError(problem)
             LOG.warning("warning: %s", problem)
     elif options.checkpoint is not None:
-        from .compiled.storage.checkpoint import Checkpoint  # loads numpy
-        from .compiled.storage.observations import Observations
+        from .engines.compiled.storage.checkpoint import Checkpoint  # loads numpy
+        from .networks.observations import Observations
 
         is_reduced = reduce and model.is_scenario  # the kernels reduce only scenarios
         inputs = checkpoint_inputs(builder, model, is_reduced, options.fingerprint_bits)
@@ -142,8 +137,8 @@ def tabled_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -
 
 def spark_engine(builder: ModelBuilder, model: Model, options: EngineOptions) -> Engine:
     """Return the Spark engine, bound to its options and to the executors' model factory."""
-    from roamcheck.checker.spark.distributed import engine as spark
-    from roamcheck.checker.spark.distributed.replica import shipped_factory
+    from roamcheck.checker.spark import engine as spark
+    from roamcheck.checker.spark.replica import shipped_factory
 
     where = replace(
         spark_options(options), identity=checkpoint_inputs(builder, model, reduce=False, bits=64)
@@ -154,7 +149,7 @@ def spark_engine(builder: ModelBuilder, model: Model, options: EngineOptions) ->
 
 def spark_options(options: EngineOptions) -> SparkOptions:
     """Return the Spark engine's options. A resumed search keeps its number of partitions."""
-    from roamcheck.checker.spark.distributed.engine import SparkOptions
+    from roamcheck.checker.spark.engine import SparkOptions
 
     if "://" in str(options.checkpoint):
         raise UsageError(f"--checkpoint {options.checkpoint}: expected a mounted folder, not a URI")
@@ -187,7 +182,7 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
     """Return the manifest in the checkpoint folder, or None if there is none."""
     if options.checkpoint is None:
         return None
-    from .compiled.storage.manifest import MANIFEST
+    from .engines.compiled.storage.manifest import MANIFEST
 
     path = Path(options.checkpoint) / MANIFEST
     return path if path.exists() else None
@@ -196,8 +191,8 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
 def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
     """Return the contents of the checkpoint's manifest; empty if it is missing or damaged."""
     if (path := checkpoint_file(options)) is not None:
-        from .compiled.storage.manifest import read_checkpoint
-        from .compiled.storage.store import StoreError
+        from .engines.compiled.storage.manifest import read_checkpoint
+        from .engines.compiled.storage.store import StoreError
 
         with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
             return read_checkpoint(path)[1]

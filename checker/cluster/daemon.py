@@ -1,6 +1,6 @@
 """A PySpark worker daemon that loads the engine before forking, saving seconds per worker.
 
-`roamcheck.checker.spark.session` selects it when roamcheck is installed on the executors.
+`roamcheck.checker.cluster.session` selects it when roamcheck is installed on the executors.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ PRELOADED_MODULES = (
     "roamcheck.checker.spark.shipping",
     "roamcheck.checker.sweeps.networks",
     "roamcheck.checker.sweeps.pipeline",
-    "roamcheck.checker.spark.distributed.tasks",
+    "roamcheck.checker.spark.tasks",
 )
 
 
@@ -51,7 +51,7 @@ def main() -> None:
     with suppress(Exception):
         import_module("roamcheck.checker.sweeps.scenarios.worker").worker_caches()
     with suppress(Exception):
-        import_module("roamcheck.checker.spark.daemon").warm_up_worker()  # not __main__'s copy
+        import_module("roamcheck.checker.cluster.daemon").warm_up_worker()  # not __main__'s copy
     manager()
 
 

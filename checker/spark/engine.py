@@ -68,7 +68,7 @@ def open_cluster(
     options: SparkOptions, session: SparkSession | None = None
 ) -> Iterator[SparkCluster]:
     """Start Spark, or borrow `session` or the active one. Raises EngineSetupError."""
-    from roamcheck.checker.spark.session import is_connect, spark_session
+    from roamcheck.checker.cluster.session import is_connect, spark_session
 
     for package in ("pyspark", "pyarrow"):
         if find_spec(package) is None:

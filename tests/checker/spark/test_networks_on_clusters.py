@@ -11,7 +11,7 @@ from support.spark_cluster import CLUSTER_MARKS, SLOTS, SMALL_EXECUTORS
 
 pytestmark = [*CLUSTER_MARKS, pytest.mark.slow]
 
-EXAMPLE = Path(__file__).parents[4] / "examples" / "two_phase_commit.py"
+EXAMPLE = Path(__file__).parents[3] / "examples" / "two_phase_commit.py"
 
 
 @pytest.mark.parametrize(("deployment", "slots"), [("standalone", SLOTS), ("connect_url", 2)])

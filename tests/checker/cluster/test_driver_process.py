@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.spark.gateway import find_java
+from roamcheck.checker.cluster.gateway import find_java
 from support.spark_cluster import (
     CLUSTER_MARKS,
     SMALL_EXECUTORS,

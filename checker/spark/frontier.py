@@ -19,6 +19,7 @@ from uuid import uuid4
 
 import numpy as np
 
+from roamcheck.checker.cluster.failures import package_versions
 from roamcheck.checker.core.engines.compiled.estimate import estimate_total_states
 from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
 from roamcheck.checker.core.liveness.properties import finite_counterexample
@@ -30,7 +31,6 @@ from roamcheck.checker.core.verdicts.verdict import (
     StepFailed,
     is_outcome_decided,
 )
-from roamcheck.checker.spark.failures import package_versions
 from roamcheck.model.interface import Disabled, Model, PropertyKind, State, fire, state_after
 from roamcheck.nodes.errors import ModelError
 

@@ -16,13 +16,13 @@ from typing import Any
 import pytest
 
 from roamcheck import Network, Tell, check, load
+from roamcheck.checker.cluster.session import GATEWAY_VARIABLES, spark_session
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Exploration
-from roamcheck.checker.spark.distributed import cycles, engine
-from roamcheck.checker.spark.distributed.jobs import SparkCluster
-from roamcheck.checker.spark.distributed.replica import as_explored
-from roamcheck.checker.spark.session import GATEWAY_VARIABLES, spark_session
+from roamcheck.checker.spark import cycles, engine
+from roamcheck.checker.spark.jobs import SparkCluster
+from roamcheck.checker.spark.replica import as_explored
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError
 from support.local_cluster import comparable_result
@@ -30,7 +30,7 @@ from support.spark_cluster import SMALL_EXECUTORS, StandaloneCluster, standalone
 
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("spark")]
 
-AGREEMENT_TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
+AGREEMENT_TABLE = json.loads((Path(__file__).parents[2] / "agreement" / "ideal.json").read_text())
 TWO_PARTITIONS = engine.SparkOptions(partitions=2)
 
 
@@ -221,7 +221,7 @@ def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
 def test_examples_have_their_published_counts_on_spark(
     name: str, params: dict[str, int], states: int, session: Any
 ) -> None:
-    system = load(Path(__file__).parents[4] / "examples" / f"{name}.py", params=params)
+    system = load(Path(__file__).parents[3] / "examples" / f"{name}.py", params=params)
     result = check(system, engine="spark")
     assert result.stats.states == states
     assert comparable_result(result) == comparable_result(check(system, reduce=False))

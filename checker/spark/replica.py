@@ -9,19 +9,19 @@ from dataclasses import fields
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.engines.compiled.storage.observations import Observations
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.builder import NetworkBuilder
+from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system.system import ModelBuilder, System, json_digest
 from roamcheck.checker.core.verdicts import vacuity
-from roamcheck.checker.spark.shipping import ship_system
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
 from roamcheck.nodes.values.forms import digest
 from roamcheck.nodes.values.identity import canonical
 
 from .codec import ValueCodec
+from .shipping import ship_system
 from .snapshots import SnapshotCodec
 
 ModelFactory = Callable[[], Model | System]

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.spark import gateway
-from roamcheck.checker.spark.failures import (
+from roamcheck.checker.cluster import gateway
+from roamcheck.checker.cluster.failures import (
     VersionMismatchError,
     package_versions,
     require_same_versions,
     summarize_error,
 )
-from roamcheck.checker.spark.session import (
+from roamcheck.checker.cluster.session import (
     is_loopback,
     spark_session,
     validate_master,
@@ -173,8 +173,8 @@ def test_spark_stack_traces_are_summarized_in_one_line(text, line):
 
 SESSION_SCRIPT = """
 import json, os, signal, subprocess, sys
-from roamcheck.checker.spark.failures import summarize_error
-from roamcheck.checker.spark.session import spark_session
+from roamcheck.checker.cluster.failures import summarize_error
+from roamcheck.checker.cluster.session import spark_session
 
 def listening():
     files = [open(f"/proc/net/{name}") for name in ("tcp", "tcp6")]

@@ -15,10 +15,10 @@ import pytest
 
 import roamcheck
 from roamcheck import ALL, Network, Tell
-from roamcheck.checker.core.engines import dispatch
+from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.verdicts.verdict import Unknown
-from roamcheck.checker.spark.distributed import engine, frontier, liveness
-from roamcheck.checker.spark.distributed.task_errors import error_report, raise_reported
+from roamcheck.checker.spark import engine, frontier, liveness
+from roamcheck.checker.spark.task_errors import error_report, raise_reported
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import EngineSetupError, ModelError, RebuildModel, UsageError
 from support.local_cluster import PicklingCluster, comparable_result, explore

@@ -21,8 +21,8 @@ from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointE
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Exploration, HoldsWithin, Unknown, Violated
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.checker.spark.distributed import files, frontier, tasks
-from roamcheck.checker.spark.distributed.blocks import (
+from roamcheck.checker.spark import files, frontier, tasks
+from roamcheck.checker.spark.blocks import (
     Block,
     block_from_columns,
     concatenate_blocks,
@@ -30,10 +30,10 @@ from roamcheck.checker.spark.distributed.blocks import (
     encode_block,
     packing_for,
 )
-from roamcheck.checker.spark.distributed.codec import ValueCodec
-from roamcheck.checker.spark.distributed.cycles import reversible_changes
-from roamcheck.checker.spark.distributed.expander import Expander, change_id
-from roamcheck.checker.spark.distributed.replica import Replica
+from roamcheck.checker.spark.codec import ValueCodec
+from roamcheck.checker.spark.cycles import reversible_changes
+from roamcheck.checker.spark.expander import Expander, change_id
+from roamcheck.checker.spark.replica import Replica
 from roamcheck.model.interface import Layout, Model, Predicate, Property, PropertyKind, SlotSpec
 from roamcheck.nodes.values.identity import clear_cache
 from roamcheck.nodes.violation import Violation
@@ -58,7 +58,7 @@ pytestmark = pytest.mark.integration
 TERMINATION = replace(never("endless", 0, lambda value: False, PropertyKind.RUN), predicates=())
 RAISED = dict.fromkeys(range(3), frozenset({1, 2}))
 
-AGREEMENT_TABLE = json.loads((Path(__file__).parents[3] / "agreement" / "ideal.json").read_text())
+AGREEMENT_TABLE = json.loads((Path(__file__).parents[2] / "agreement" / "ideal.json").read_text())
 TOYS = {
     "two-phase": TwoPhase(4).model(
         never("uncommitted", 4, lambda value: value.value == "committed")

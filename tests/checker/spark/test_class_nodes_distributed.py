@@ -8,8 +8,8 @@ import pytest
 
 import roamcheck
 from roamcheck import Crash, Network, Node, Restart, Tell
-from roamcheck.checker.core.engines import dispatch
-from roamcheck.checker.spark.distributed import engine
+from roamcheck.checker.core import dispatch
+from roamcheck.checker.spark import engine
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.guards.purity import Guards
 from support.local_cluster import PicklingCluster, comparable_result

@@ -24,7 +24,6 @@ from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.loader import Target
 from roamcheck.checker.loader import load as load
 from roamcheck.nodes.errors import EngineSetupError, UsageError
-from roamcheck.simulator.timing import Timing
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.results.schedule import ScheduleResult
@@ -34,6 +33,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.probability.result import ProbabilityResult
     from roamcheck.checker.pubsub.variants.variant import ProtocolChoice
     from roamcheck.checker.sweeps.frames import DataFrame, SparkSession
+    from roamcheck.simulator.timing import Timing
 
     from .probabilities import Probabilities
     from .simulation import SimulationResult
@@ -113,6 +113,8 @@ def simulate(
 
     With `keep_runs`, `result.all_traces()` yields every run.
     """
+    from roamcheck.simulator.timing import Timing
+
     from .simulation import simulate_system
 
     reject_keywords("simulate", [*unknown])

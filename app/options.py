@@ -12,13 +12,11 @@ from click.core import ParameterSource
 
 from roamcheck.app import report
 from roamcheck.checker.core.loading.factories import as_params
-from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.loader import LOAD_OPTIONS, Target, load
 from roamcheck.model.worlds import ASSUMPTIONS, WORLDS
 from roamcheck.nodes.errors import EngineSetupError, ModelError, UsageError
-from roamcheck.spec.readings import NAMED_SETS
 
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
@@ -147,7 +145,7 @@ CONFIG_OPTIONS = (
     click.option(
         "--readings",
         metavar="SET",
-        help=f"Replace the file's readings by a named set: {', '.join(NAMED_SETS)}.",
+        help="Replace the file's readings by a named set: printed, amended.",
     ),
     click.option(
         "--reading",
@@ -377,6 +375,8 @@ def reject_options(names: Iterable[str], why: str) -> None:
 
 def require_z3(feature: str) -> None:
     """Raise EngineSetupError, with installation instructions, if Z3 is missing."""
+    from roamcheck.checker.core.support.extras import install_hint
+
     if find_spec("z3") is None:
         raise EngineSetupError(f"{feature} needs Z3; install it: {install_hint('guides')}")
 

@@ -39,10 +39,9 @@ from roamcheck.model.interface import StepKind
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
-from .papers.costs import cost_option, cost_record, countable_config, print_cost
-from .papers.enumerate import (
+from .papers.options import (
     CLIENT_SIZES,
-    check_all,
+    cost_option,
     enumeration_options,
     reject_enumeration_bounds,
 )
@@ -209,6 +208,8 @@ def check(
     validate_options(targets, options)
     engine_options = to_engine_options(options)
     if options["enumerating"]:
+        from .papers.enumerate import check_all
+
         check_all(options, json_to, traces)  # exits
     reporter = Reporter(json_to, traces, tell)
     reporter.hides_output = not options["debug"]
@@ -306,8 +307,12 @@ def check_target(
     in the real world, and at once in the ideal one. `params` are the NAME=VALUE arguments of
     `--set`.
     """
-    # `--cost` counts messages. A scenario that does not allow that is refused before the search.
-    cost_config = countable_config(target, options) if options["cost"] else None
+    cost_config = None
+    if options["cost"]:
+        from .papers.costs import cost_record, countable_config, print_cost
+
+        # A scenario whose messages cannot be counted is refused before the search.
+        cost_config = countable_config(target, options)
     results: list[Result] = []
     has_both = options["world"] == BOTH_WORLDS
     announce = partial(reporter.announce, name_world=has_both)

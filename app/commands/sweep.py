@@ -38,13 +38,11 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
 
-from .papers.enumerate import (
+from .papers.enumerate import generate_scenarios, run_enumeration, to_bounds
+from .papers.options import (
     SIZES,
     enumeration_options,
-    generate_scenarios,
     reject_enumeration_bounds,
-    run_enumeration,
-    to_bounds,
 )
 from .sweep_options import ALL, AXIS_OPTIONS, LIMIT_OPTIONS
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from roamcheck.app.commands.papers.enumerate import Range
+from roamcheck.app.commands.papers.options import Range
 
 RUNS_PER_SCENARIO = 100  # unless --examples is given
 BOUNDS = ("brokers", "subscribers", "budget", "moves", "kinds")

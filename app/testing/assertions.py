@@ -13,7 +13,7 @@ from hashlib import sha256
 from itertools import count
 from pathlib import Path
 from types import FrameType
-from typing import NoReturn, Self, TypeVar
+from typing import TYPE_CHECKING, NoReturn, Self, TypeVar
 from warnings import catch_warnings, warn_explicit
 
 import pytest
@@ -37,12 +37,14 @@ from roamcheck.checker.core.verdicts.verdict import (
     is_outcome_decided,
 )
 from roamcheck.checker.loader import Target
-from roamcheck.checker.logs.validation import Conformance, ValidationResult
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError, RoamcheckWarning, UsageError
 
 from .engines import EngineChoice, cached_result, state_limit
 from .names import DOUBTFUL, SAMPLED, TRACE
+
+if TYPE_CHECKING:
+    from roamcheck.checker.logs.validation import ValidationResult
 
 T = TypeVar("T")
 WRITTEN = pytest.StashKey[dict[Path, str]]()  # the traces that a test has written
@@ -298,12 +300,16 @@ class LogAssertions:
 
     def is_a_run(self) -> Self:
         """Assert that the logs are a complete execution of the model."""
+        from roamcheck.checker.logs.validation import Conformance
+
         if self.result.verdict is not Conformance.RUN:
             fail(self._item, f"{self.folder}: {self.result}")
         return self
 
     def holds(self, *names: PropertyName) -> Self:
         """Assert that the run violates none of the properties; by default, no required one."""
+        from roamcheck.checker.logs.validation import Conformance
+
         # If no execution of the model was found to match the logs, fail with that reason.
         if self.result.verdict is Conformance.NONE or self.result.explanation.gave_up:
             self.is_a_run()

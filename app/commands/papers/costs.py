@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import click
-
 from roamcheck.app import report
 from roamcheck.app.options import CheckOptions, to_config
 from roamcheck.checker.loader import read_scenario
@@ -13,12 +11,6 @@ from roamcheck.checker.loader import read_scenario
 if TYPE_CHECKING:
     from roamcheck.checker.pubsub.config import ScenarioConfig
     from roamcheck.checker.pubsub.costs import Cost
-
-cost_option = click.option(
-    "--cost",
-    is_flag=True,
-    help="Also report the worst-case message count and the longest causal chains.",
-)
 
 
 def countable_config(target: str, options: CheckOptions) -> ScenarioConfig:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -12,20 +11,15 @@ from pathlib import Path
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-import click
-
 from roamcheck.app import report
 from roamcheck.app.commands.results import save_traces, trace_folder
 from roamcheck.app.options import (
     CheckOptions,
     EnumerationOptions,
-    add_options,
     load_target,
     refuse,
-    reject_options,
     require_z3,
     to_config,
-    warn_unused,
 )
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
@@ -45,123 +39,12 @@ from roamcheck.checker.explorer.enumeration.space import (
 )
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
+from .options import CLIENT_SIZES, MAX_CANDIDATES, SIZES
+
 if TYPE_CHECKING:
     from roamcheck.checker.explorer.enumeration.batch import BatchSummary
     from roamcheck.checker.pubsub.coverage.causes import Cause
     from roamcheck.model.scenario import Scenario
-
-MAX_CANDIDATES = 50_000  # more require --yes
-CLIENT_SIZES = ("subscribers", "publishers", "filters", "events")
-SIZES = ("brokers", "components", *CLIENT_SIZES, "moves")
-HELP = {
-    "brokers": "Number of brokers, or a range such as 2-4.",
-    "components": "Number of trees in the initial overlay.",
-    "subscribers": "Number of subscribers, each with one filter.",
-    "publishers": "Number of publishers.",
-    "filters": "Number of filters, which are disjoint.",
-    "events": "Number of events, each published once.",
-    "moves": "Number of moves besides publications; a client hand-over counts as one.",
-}
-
-
-class Range(click.ParamType[range]):
-    """A command-line value of the form `N` or `A-B` (inclusive)."""
-
-    name = "range"
-
-    def convert(
-        self, value: object, param: click.Parameter | None, ctx: click.Context | None
-    ) -> range:
-        """Return the range from A to B inclusive; N alone is the range of that one value."""
-        if isinstance(value, range):  # click may pass a value that is already converted
-            return value
-        match = re.fullmatch(r"(\d{1,2})(?:-(\d{1,2}))?", str(value))
-        if match is None or int(match[2] or match[1]) < int(match[1]):
-            self.fail(
-                f"expected a number below 100 or a range such as 2-4, got {value!r}", param, ctx
-            )
-        return range(int(match[1]), int(match[2] or match[1]) + 1)
-
-
-def enumeration_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add `--enumerate` and its bounds to a command."""
-    defaults = ScenarioSize()
-    options = [
-        click.option(
-            "--enumerate",
-            "enumerating",
-            is_flag=True,
-            help="Generate all scenarios within the bounds, up to renaming (needs Z3).",
-        ),
-        *(
-            click.option(
-                f"--{name}",
-                type=Range(),
-                metavar="N|A-B",
-                default=str(getattr(defaults, name)),
-                show_default=True,
-                help=HELP[name],
-            )
-            for name in SIZES
-        ),
-        click.option(
-            "--overlay",
-            type=click.Choice(["abstract", "heartbeat"]),
-            default="abstract",
-            show_default=True,
-            help=(
-                "abstract: migrations and merges are moves. heartbeat: brokers build the tree"
-                " from heartbeats."
-            ),
-        ),
-        click.option(
-            "--kinds",
-            metavar="KIND,…",
-            help=(
-                f"Kinds of moves: {', '.join(KINDS)}. Default: all but publisher-move and link-up,"
-                " or link-down and link-up with --overlay heartbeat."
-            ),
-        ),
-        click.option(
-            "--leaders",
-            type=click.Choice(["each", "one"]),
-            default="each",
-            show_default=True,
-            help="Try each broker as the leader, or only one if the leader is irrelevant.",
-        ),
-        click.option(
-            "--unordered",
-            is_flag=True,
-            help="Make all moves concurrent, instead of enumerating every partial order.",
-        ),
-        click.option(
-            "--where",
-            multiple=True,
-            metavar="CONSTRAINT",
-            help='A constraint (repeatable), such as "two migrations concurrent".',
-        ),
-        click.option(
-            "--at-most",
-            type=click.IntRange(min=1),
-            metavar="N",
-            help="Stop after N scenarios.",
-        ),
-        click.option("--yes", is_flag=True, help=f"Allow more than {MAX_CANDIDATES:,} candidates."),
-    ]
-    decorated: Callable[..., Any] = add_options(tuple(options))(command)
-    return decorated
-
-
-def reject_enumeration_bounds(*used: str) -> None:
-    """Refuse the bounds of `--enumerate` in a call without it, except those that are `used`.
-
-    `used` names the bounds that another option of this call reads. Options that cannot change a
-    verdict only get a warning.
-    """
-    harmless = ("yes", "at_most")
-    bounds = EnumerationOptions.__annotations__.keys() - {*harmless, *used}
-    reject_options(bounds, "applies only with --enumerate")
-    warn_unused(harmless, "without --enumerate")
 
 
 def parse_kinds(text: str | None, heartbeats: bool = False) -> tuple[int, ...]:

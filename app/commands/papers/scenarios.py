@@ -17,8 +17,8 @@ from roamcheck.model.scenario import warnings as scenario_warnings
 from roamcheck.model.scenario.serializer import as_json_output
 from roamcheck.nodes.errors import RoamcheckError
 
-from .enumerate import enumeration_options
 from .lists import list_command
+from .options import enumeration_options
 
 
 @click.group(

@@ -16,7 +16,7 @@ from typing import NoReturn, TextIO, cast
 import click
 
 from roamcheck import __version__
-from roamcheck.app.output import GuardedStream, OutputError, print_message
+from roamcheck.app.output import CheckedStream, OutputError, print_message
 from roamcheck.checker.core.support.collector import collect_rarely, exempt_imports
 from roamcheck.checker.core.support.interrupts import install_signal_handlers
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
@@ -112,9 +112,9 @@ def main() -> None:
         collect_rarely()
         # Importing NumPy starts a thread per core, and each would spin for 2**26 cycles or more.
         os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
-    stdout = GuardedStream(sys.stdout)
+    stdout = CheckedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
-    sys.stderr = cast(TextIO, GuardedStream(sys.stderr, is_optional=True))
+    sys.stderr = cast(TextIO, CheckedStream(sys.stderr, is_optional=True))
     try:
         try:
             # Calling commands() would turn a closed pipe into exit code 1, which means "violated".

@@ -37,7 +37,7 @@ def null_stream() -> TextIO:
     return open(os.devnull, "w", encoding="utf-8")
 
 
-class GuardedStream:
+class CheckedStream:
     """A standard stream that discards all output after its first write error.
 
     That error is raised as OutputError and ends the command, unless `is_optional` is set because

@@ -27,7 +27,7 @@ from .interface import (
     evaluate_step,
 )
 
-CONDITIONS = attrgetter("footprint", "cost", "only_when_quiescent", "guards")
+CONDITIONS = attrgetter("footprint", "cost", "only_when_quiescent", "constraints")
 
 
 class BranchLimitExceeded(RebuildModel):

@@ -155,14 +155,17 @@ class Disabled:
 
 
 class Pruned(Disabled):
-    """The result of a step whose `Guard` fails. It has no successor, but counts as enabled."""
+    """The result of a step whose constraint fails. It has no successor, but counts as enabled."""
 
     __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Guard:
-    """A condition on a step's source state, checked only if `applies` to the value of `slot`."""
+class StepConstraint:
+    """A condition on a step's source state, checked only if `applies` to the value of `slot`.
+
+    Like a state constraint, and unlike a guard, it cuts off a step that still counts as enabled.
+    """
 
     slot: Slot
     applies: Callable[[Value], bool] = field(compare=False, repr=False)
@@ -198,7 +201,7 @@ class Step:
     )
     is_fair_loss: bool = False  # if it recurs forever, so does a delivery of the same class
     needs_effect: bool = False  # it counts as enabled only where it changes the state
-    guards: tuple[Guard, ...] = field(default=(), repr=False)  # they may read any slot
+    constraints: tuple[StepConstraint, ...] = field(default=(), repr=False)  # may read any slot
 
     def __str__(self) -> str:
         return f"{self.action}({', '.join(value for _, value in self.arguments)})"
@@ -366,7 +369,7 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
     """
     if step.only_when_quiescent and not model.quiescent(state, step.serves):
         return Disabled("the network is quiescent")
-    if step.guards and (pruned := failed_guard(step, state)):
+    if step.constraints and (pruned := failed_constraint(step, state)):
         return pruned
     after = list(state)
     # The step spends from a budget, and is disabled if too little remains.
@@ -397,11 +400,11 @@ def fire(model: Model, step: Step, state: State) -> State | Disabled:
     return ExactTuple(after)
 
 
-def failed_guard(step: Step, state: State | list[Value]) -> Pruned | None:
-    """Return why one of the step's guards holds it back, or None."""
-    for guard in step.guards:
-        values = (state[slot] for slot in guard.predicate.reads)
-        if guard.applies(state[guard.slot]) and (failure := guard.predicate.check(tuple(values))):
+def failed_constraint(step: Step, state: State | list[Value]) -> Pruned | None:
+    """Return why one of the step's constraints holds it back, or None."""
+    for each in step.constraints:
+        values = (state[slot] for slot in each.predicate.reads)
+        if each.applies(state[each.slot]) and (failure := each.predicate.check(tuple(values))):
             return Pruned(failure.conjunct)
     return None
 

@@ -169,7 +169,10 @@ class Node:
 
 
 class Blueprint:
-    """A node's class and constructor arguments: the value of `Voter(...)`."""
+    """A node's class and constructor arguments: the value of `Voter(...)`.
+
+    A *blueprint* is not yet a node. Each search, run and restart builds its own node from it.
+    """
 
     kind: type[Node]
     args: tuple[Any, ...]

@@ -218,7 +218,7 @@ class NodeLoop(ABC):
 
     # ---- Handlers --------------------------------------------------------------------------------
 
-    def guarded(self, action: Callable[..., Any], *arguments: Any) -> Any:
+    def catching(self, action: Callable[..., Any], *arguments: Any) -> Any:
         """Run code that calls handlers. Once one has raised, the node does nothing in this run.
 
         First, unless paused, it sends the initial state's messages and starts the node, if that is
@@ -235,11 +235,11 @@ class NodeLoop(ABC):
             return None
 
     def schedule(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
-        """Schedule a guarded call."""
-        return asyncio.get_running_loop().call_later(seconds, self.guarded, *call)
+        """Schedule a call through `catching`."""
+        return asyncio.get_running_loop().call_later(seconds, self.catching, *call)
 
     def wake(self) -> None:
-        self.guarded(self.process_inboxes)
+        self.catching(self.process_inboxes)
 
     def apply(self, effects: StepOutput | None, since: float | None = None) -> bool:
         """Send and log a handler's effects. Return False if there was no step.

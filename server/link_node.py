@@ -29,7 +29,7 @@ class LinkNode(SocketNode):
         link = self.links.get(wire.peer)
         if link is not None and link.wire is wire and link.up:
             link.up = False
-            self.guarded(self.detect_disconnect, wire.peer, link)
+            self.catching(self.detect_disconnect, wire.peer, link)
 
     def detect_disconnect(self, other: str, link: Link) -> None:
         """Tell the node that the link to `other` is down, once it is not paused."""

@@ -146,7 +146,7 @@ class SocketNode(NodeLoop):
         wire.send_line(json_line({"welcome": self.name}))
         # In a driven run, the driver's `part` command opens the link.
         if self.attach(wire) and not self.run:
-            self.guarded(self.apply_move, Change(opens=((other, self.name, None),)))
+            self.catching(self.apply_move, Change(opens=((other, self.name, None),)))
 
     async def connect(self, host: str, port: int) -> Connection:
         """Open an authenticated socket. Raises OSError."""
@@ -250,7 +250,7 @@ class SocketNode(NodeLoop):
         """Resume the node."""
         self.is_paused = False
         if self.latency:  # the initial timers start before the first message is handled
-            self.guarded(self.update_timers)
+            self.catching(self.update_timers)
         self.wake()
 
     def on_block(self, directions: Sequence[Sequence[str]]) -> None:
@@ -265,13 +265,13 @@ class SocketNode(NodeLoop):
         empty. A handler that raises counts as accepting.
         """
         return bool(
-            self.guarded(self.apply_move, self.control_codec.decode(change), moves)
+            self.catching(self.apply_move, self.control_codec.decode(change), moves)
             or self.has_raised
         )
 
     def on_act(self) -> bool:
         """Perform an application action, and return whether one was possible."""
-        has_acted = bool(self.guarded(lambda: self.apply(self.node.act(self.rng))))
+        has_acted = bool(self.catching(lambda: self.apply(self.node.act(self.rng))))
         self.defers_actions = not has_acted
         self.wake()
         return has_acted or self.has_raised

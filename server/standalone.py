@@ -82,7 +82,7 @@ async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
             wire.on_lines = node.receive_lines
             wire.on_close = node.connection_lost
             if node.attach(wire):
-                node.guarded(node.apply_move, Change(opens=((node.name, peer, None),)), "relink")
+                node.catching(node.apply_move, Change(opens=((node.name, peer, None),)), "relink")
             node.receive_lines(wire, lines)
         replied.set()
 
@@ -139,7 +139,7 @@ async def serve_first_over_tcp(node: TcpNode, addresses: Mapping[str, Address]) 
         plan = node.table.serve(node.name, node.layout.nodes.keys() - reached)[0]
         for _, peer in plan.dials:
             node.greet(wires.pop(peer), peer)
-        node.guarded(node.follow, plan, "relink")
+        node.catching(node.follow, plan, "relink")
     for unused in wires.values():
         unused.transport.close()
     return has_succeeded
@@ -171,7 +171,7 @@ async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> boo
             node.greet(wires.pop(peer), peer)
         change = replace(change, falls=[end for end in change.falls if end[1] in links])
         if change != Change():
-            node.guarded(node.apply_move, change, "relink")
+            node.catching(node.apply_move, change, "relink")
     for unused in wires.values():
         unused.transport.close()
     return has_succeeded

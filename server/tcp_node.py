@@ -212,7 +212,7 @@ class TcpNode(SocketNode):
     def on_relink(self, calls: Sequence[Any], moves: str) -> None:
         """Make these `LinkCall`s, and resume. `moves` is as for `relink`."""
         self.is_paused = False
-        self.guarded(self.relink, [LinkCall(*call) for call in calls], moves)
+        self.catching(self.relink, [LinkCall(*call) for call in calls], moves)
         self.wake()
 
     def on_sever(self, of: str, number: int, is_graceful: bool, after: float) -> None:
@@ -226,7 +226,7 @@ class TcpNode(SocketNode):
     def on_release(self) -> None:
         """Let the node notice one ended connection without further delay."""
         if withheld := [link for link in self.connections if link.is_withheld]:
-            self.guarded(self.release, self.rng.choice(withheld))
+            self.catching(self.release, self.rng.choice(withheld))
 
     def on_report(self) -> dict[str, Any]:
         """Extend the report: an ended connection counts as work until its end of file arrives."""

@@ -21,7 +21,7 @@ from roamcheck.model.interface import Model, Property, PropertyKind, State
 
 from .view import INITIAL_ROW, Arrow, Row, Table, Topology, TraceView
 
-MAX_LANES = 9  # lifelines that fit on a page
+MAX_LIFELINES = 9  # lifelines that fit on a page
 
 
 class Captions(NamedTuple):
@@ -38,7 +38,7 @@ class NodePlacement(NamedTuple):
 
     kinds: Mapping[str, str]  # see `TraceView`
     diagram_order: tuple[str, ...]
-    lane_order: tuple[str, ...]
+    lifeline_order: tuple[str, ...]
     in_violation: set[str]  # these get a lifeline even if they take no step
 
 
@@ -118,7 +118,9 @@ def build_view(presenter: PagePresenter, next_steps: Sequence[TraceStep] | None)
         arrows=arrows,
         kinds=nodes.kinds,
         order=nodes.diagram_order,
-        lanes=choose_lanes(nodes.lane_order, active, is_interactive=next_steps is not None),
+        lifelines=choose_lifelines(
+            nodes.lifeline_order, active, is_interactive=next_steps is not None
+        ),
         topologies=topologies,
         tables=tuple(map(presenter.node_tables, states)),
         is_failure=trace.violation is not None and not trace.is_witness,
@@ -174,15 +176,17 @@ def active_nodes(
     return actors.union(*pairs)
 
 
-def choose_lanes(names: tuple[str, ...], active: set[str], is_interactive: bool) -> tuple[str, ...]:
+def choose_lifelines(
+    names: tuple[str, ...], active: set[str], is_interactive: bool
+) -> tuple[str, ...]:
     """Return the nodes among `names` that get a lifeline: normally only the `active` ones.
 
     The interactive explorer shows all nodes if they fit, so that no lifeline shifts when a step is
     added. If no node is active, the first few are shown.
     """
-    if is_interactive and len(names) <= MAX_LANES:
+    if is_interactive and len(names) <= MAX_LIFELINES:
         return names
-    return tuple(name for name in names if name in active) or names[:MAX_LANES]
+    return tuple(name for name in names if name in active) or names[:MAX_LIFELINES]
 
 
 def property_of(trace: Trace) -> Property | None:

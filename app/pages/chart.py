@@ -30,7 +30,7 @@ from .view import Arrow, Row, TraceView, truncate
 
 Point = tuple[float, float]
 NEARBY_ARROWS = 12  # how many earlier and later arrows a label avoids; keeps the layout fast
-MIN_PITCHES = ((5, 104), (7, 72), (inf, 64))  # up to this many lanes: pixels between lifelines
+MIN_PITCHES = ((5, 104), (7, 72), (inf, 64))  # up to this many lifelines: pixels between lifelines
 PARALLEL_PITCH = 200  # parallel connections need room for their bars and names
 ROW_HEIGHTS = ((12, 46), (24, 38), (inf, 32))  # up to this many steps: pixels per row
 FATE_LABELS = {
@@ -125,14 +125,14 @@ class OccupiedSpace:
 
 
 def fit_chart(view: TraceView) -> Chart:
-    """Return a desktop chart, with wider lanes for long labels and taller rows for crowded ones."""
-    lanes = len(view.lanes)
+    """Return a desktop chart, with wider gaps for long labels and taller rows for crowded ones."""
+    lifelines = len(view.lifelines)
     longest = max((text_width(arrow.labels[0]) for arrow in view.arrows), default=0)
-    min_pitch = next(pixels for limit, pixels in MIN_PITCHES if lanes <= limit)
+    min_pitch = next(pixels for limit, pixels in MIN_PITCHES if lifelines <= limit)
     # The pitch is the distance between lifelines, in pixels. It grows to fit the longest label, but
-    # only until all lanes together take 480 pixels.
+    # only until all lifelines together take 480 pixels.
     wanted = max(int(longest) + 16, PARALLEL_PITCH if has_parallel_connections(view) else 0)
-    pitch = max(min_pitch, min(wanted, 480 // max(1, lanes)))
+    pitch = max(min_pitch, min(wanted, 480 // max(1, lifelines)))
     base_height = next(pixels for limit, pixels in ROW_HEIGHTS if view.last <= limit)
     # Add height to the rows until every arrow has room for a label, or else keep the tallest.
     for extra in (0, 14, 30):
@@ -176,8 +176,8 @@ class Chart:
         self.pitch = pitch
         self.row_height = row_height
         # The position of each node's lifeline. The chart has a margin of 6 on either side.
-        self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lanes)}
-        self.width = pitch * len(view.lanes) + 12
+        self.x = {name: pitch * n + pitch // 2 + 6 for n, name in enumerate(view.lifelines)}
+        self.width = pitch * len(view.lifelines) + 12
         # Rows 0 to `last`, one row for a caption, then the steps that may come next.
         self.height = row_height * (view.last + 2 + len(view.next_rows))
         self.space = OccupiedSpace()

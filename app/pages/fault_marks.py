@@ -36,9 +36,9 @@ class ConnectionBar:
 
 
 def connection_bars(
-    topologies: Sequence[Topology], lanes: Mapping[str, int]
+    topologies: Sequence[Topology], lifelines: Mapping[str, int]
 ) -> list[ConnectionBar]:
-    """Return a bar for each end of each connection. `lanes` has the position of each lifeline.
+    """Return a bar for each end of each connection. `lifelines` has the position of each lifeline.
 
     `topologies` has the network's connections at each row of the chart. A bar is a vertical line
     beside a node's lifeline, over the rows in which the node holds the connection.
@@ -49,18 +49,18 @@ def connection_bars(
 
     def new_bar(end: ConnectionEnd, row: int) -> ConnectionBar:
         """Return an empty bar in the nearest free column on the side that faces the peer."""
-        side = 1 if lanes[end.peer] > lanes[end.node] else -1
+        side = 1 if lifelines[end.peer] > lifelines[end.node] else -1
         taken = {bar.x for bar in held.values()}
-        positions = (lanes[end.node] + side * BAR_SPACING * column for column in count(1))
+        positions = (lifelines[end.node] + side * BAR_SPACING * column for column in count(1))
         x = next(x for x in positions if x not in taken)
-        peer = f"{truncate(end.peer, 8)} " if len(lanes) > 2 else ""
+        peer = f"{truncate(end.peer, 8)} " if len(lifelines) > 2 else ""
         return ConnectionBar(f"{peer}#{end.number}", x, side, opened=row, ended=row, released=row)
 
     for row, topology in enumerate(topologies):
         ends = {
             (end.node, end.peer, end.number): end
             for end in topology.connections
-            if end.node in lanes and end.peer in lanes
+            if end.node in lifelines and end.peer in lifelines
         }
         held = {key: bar for key, bar in held.items() if key in ends}
         for key, end in ends.items():
@@ -75,12 +75,12 @@ def connection_bars(
 
 
 def draw_partitions(
-    topologies: Sequence[Topology], lanes: Mapping[str, int], y: RowCentre
+    topologies: Sequence[Topology], lifelines: Mapping[str, int], y: RowCentre
 ) -> Iterator[str]:
-    """Shade the rows of each partition, with a wall between adjacent lanes that it separates.
+    """Shade the rows of each partition, with a wall between adjacent lifelines that it separates.
 
-    `topologies` has the blocked (sender, receiver) pairs at each row of the chart. `lanes` has the
-    x position of each lifeline, and `y` gives the vertical centre of a row.
+    `topologies` has the blocked (sender, receiver) pairs at each row of the chart. `lifelines` has
+    the x position of each lifeline, and `y` gives the vertical centre of a row.
     """
     for blocked, group in groupby(range(len(topologies)), lambda row: topologies[row].blocked):
         rows = [*group]
@@ -88,7 +88,7 @@ def draw_partitions(
         top, bottom = round(y(rows[0])), round(y(min(rows[-1] + 1, len(topologies) - 0.5)))
         if blocked:
             yield f'<rect class="partition" y="{top}" width="100%" height="{bottom - top}"/>'
-        for left, right in pairwise(lanes):
+        for left, right in pairwise(lifelines):
             if (left, right) in blocked or (right, left) in blocked:
-                x = (lanes[left] + lanes[right]) // 2
+                x = (lifelines[left] + lifelines[right]) // 2
                 yield f'<path class="wall" d="M{x} {top}V{bottom}"/>'

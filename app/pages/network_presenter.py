@@ -62,7 +62,7 @@ class NetworkPagePresenter(PagePresenter):
         return NodePlacement(
             kinds=dict.fromkeys(names, "node"),
             diagram_order=names,
-            lane_order=names,
+            lifeline_order=names,
             in_violation=self.violation_values.keys() & names,
         )
 

@@ -75,12 +75,14 @@ def render_page(
     `side` goes in the side panel, `end` after the last step, and `navigation` in the header.
     `notice` is a warning in plain text. The chart is drawn twice, for wide and for narrow screens.
     """
-    lanes = len(view.lanes)
+    lifelines = len(view.lifelines)
     last = view.last
     chart = fit_chart(view)
-    narrow = max(60, min(100, 348 // max(1, lanes)))  # the pitch of the chart for small screens
+    narrow = max(60, min(100, 348 // max(1, lifelines)))  # the pitch of the chart for small screens
     # CSS variables, with which the stylesheet aligns the page with the chart.
-    sizes = f"--lanes:{lanes};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
+    sizes = (
+        f"--lanes:{lifelines};--wide:{chart.pitch}px;--narrow:{narrow}px;--row:{chart.row_height}px"
+    )
     sizes += f";--ahead:{len(view.next_rows)}"
     parts = {
         "TITLE": escape(view.title),
@@ -94,13 +96,13 @@ def render_page(
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',
         "SIDE": side,
         "END": end,
-        "HEADS": "".join(lane_headers(view)),
+        "HEADS": "".join(lifeline_headers(view)),
         "IDLE": escape(idle_nodes_note(view)),
         "STEPS": "".join(step_items(view)),
         "WIDE": chart.svg(),
         "NARROW": Chart(view, narrow, chart.row_height).svg(),
         "SIZES": sizes,
-        "BROAD": "broad" if lanes > 7 else "",
+        "BROAD": "broad" if lifelines > 7 else "",
         "LAST": str(last),
         "LEGEND": escape(legend(view)),
         "DATA": script_safe_json(script_data(view)),
@@ -127,11 +129,11 @@ def legend(view: TraceView) -> str:
     return text + LEGEND
 
 
-def lane_headers(view: TraceView) -> Iterator[str]:
+def lifeline_headers(view: TraceView) -> Iterator[str]:
     """Yield the button above each lifeline."""
-    # More lanes leave room for fewer characters. A long name loses its middle.
-    limit = 13 if len(view.lanes) <= 5 else 8
-    for name in view.lanes:
+    # More lifelines leave room for fewer characters. A long name loses its middle.
+    limit = 13 if len(view.lifelines) <= 5 else 8
+    for name in view.lifelines:
         kind = view.kinds[name]
         half = limit // 2
         label = name if len(name) <= limit else f"{name[:half]}…{name[-half + 1 :]}"
@@ -141,7 +143,7 @@ def lane_headers(view: TraceView) -> Iterator[str]:
 
 def idle_nodes_note(view: TraceView) -> str:
     """Return a note that names the nodes without a lifeline."""
-    names = [name for name in view.kinds if name not in view.lanes]
+    names = [name for name in view.kinds if name not in view.lifelines]
     if not names:
         return ""
     listed = ", ".join(names) if len(names) < 3 else f"{len(names)} others"

@@ -102,7 +102,7 @@ class PubSubPagePresenter(PagePresenter):
         return NodePlacement(
             kinds=kinds,
             diagram_order=tuple(brokers),
-            lane_order=(*publishers, *brokers, *self.subscribers),
+            lifeline_order=(*publishers, *brokers, *self.subscribers),
             in_violation=self.nodes.keys() & words,
         )
 

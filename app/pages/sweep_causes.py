@@ -155,8 +155,8 @@ def critical_step(view: TraceView) -> str:
 def chart(view: TraceView) -> str:
     """Return the sequence chart of a trace's own page, without its controls."""
     drawing = fit_chart(view)
-    sizes = f"--lanes:{len(view.lanes)};--pitch:{drawing.pitch}px;--row:{drawing.row_height}px"
-    heads = "".join(page.lane_headers(view))
+    sizes = f"--lanes:{len(view.lifelines)};--pitch:{drawing.pitch}px;--row:{drawing.row_height}px"
+    heads = "".join(page.lifeline_headers(view))
     steps = "".join(page.step_items(view))
     end = f'<p class="end bad">{escape(view.end)}</p>'
     rows = f'<div class="rows">{drawing.svg()}<ol>{steps}</ol>{end}</div>'

@@ -77,7 +77,7 @@ class TraceView:
     arrows: tuple[Arrow, ...]
     kinds: Mapping[str, str]  # by node: broker, subscriber, publisher or node
     order: tuple[str, ...]  # the nodes in the topology diagram
-    lanes: tuple[str, ...]  # the nodes that have a lifeline
+    lifelines: tuple[str, ...]  # the nodes that have a lifeline
     topologies: tuple[Topology, ...]
     tables: tuple[Mapping[str, Table], ...]  # by node
     is_failure: bool = False

@@ -25,7 +25,7 @@ from roamcheck.model.interface import (
     Step,
     StepContext,
     evaluate_step,
-    failed_guard,
+    failed_constraint,
 )
 from roamcheck.model.pubsub.world import World
 from roamcheck.model.runtime.codec import matches
@@ -214,7 +214,7 @@ class Matcher:
         state = cursor.state
         if step.only_when_quiescent and not self.model.quiescent(tuple(state), step.serves):
             return "the step requires a quiescent network"
-        if step.guards and (pruned := failed_guard(step, state)):
+        if step.constraints and (pruned := failed_constraint(step, state)):
             return f"the step is disabled unless {pruned.guard}"
         # Becomes the budget's slot and what remains of it after the step.
         budget = None

@@ -26,7 +26,7 @@ from .rates import Loss
 
 # Targets of edges that are no states. PRUNED is left for those outside the state constraint.
 RAISED = -2  # the step's handler raises
-HELD = -3  # a guard holds the step back, as an overdue event does the tick
+HELD = -3  # a constraint holds the step back, as an overdue event does the tick
 STATES_PER_EVALUATION = 20  # to run a handler costs about as much as to expand so many
 BATCH_STATES = 64  # expanded between two looks at the clock
 
@@ -72,10 +72,10 @@ class LossSearch(MemoizedSearch):
     def prepare(self, losses: Sequence[Loss]) -> None:
         """Set up the tables by step. It must be called again when the model has gained steps."""
         self.coins = Coins(self.model, losses)
-        self.guards = {
+        self.constraints = {
             index: precondition
             for index, step in enumerate(self.model.steps)
-            if step.guards and (precondition := make_precondition(step))
+            if step.constraints and (precondition := make_precondition(step))
         }
         self.prepare_loop()
 
@@ -126,8 +126,8 @@ class LossSearch(MemoizedSearch):
                 continue
             step = steps[k]
             if target < 0:
-                guard = self.guards.get(step)
-                if guard is not None and self.is_pruned(guard, self.states[i]):
+                constraint = self.constraints.get(step)
+                if constraint is not None and self.is_pruned(constraint, self.states[i]):
                     targets[k] = HELD
             elif not is_loss[step]:
                 queued.add(target)

@@ -5,7 +5,7 @@ value of the attributes that it reads, and on every variant of a snapshot that d
 
 A snapshot may gain a variant at any time, with another order in a dict that a property reads. The
 engines, which memoize the property by that dict, then no longer know where the snapshot occurred.
-So all snapshots of a node that look alike to the property pool their variants (`Lookalikes`), and
+So all snapshots of a node that look alike to the property pool their variants (`VariantPool`), and
 each evaluation covers the pool. That may include combinations which no state has. If the result
 is the same for all, it is the same for those that occur; otherwise the model is rebuilt without
 pools, and only real combinations decide whether order matters.
@@ -42,7 +42,7 @@ class Projection(NamedTuple):
     has_order: bool  # whether another variant may look different
 
 
-class Lookalikes:
+class VariantPool:
     """The snapshots of one node whose first variants agree in the attributes that a property reads.
 
     `variants` has one of their variants for each projection. `watchers` repeat the evaluations.
@@ -78,7 +78,7 @@ class Views(ObjectLayer):
         self.packer = packer
         self.has_pools = has_pools
         self.uncollected = packer.references.uncollected
-        self.pools: dict[tuple[str, Fields, Hashable], Lookalikes] = {}  # by node and projection
+        self.pools: dict[tuple[str, Fields, Hashable], VariantPool] = {}  # by node and projection
         self.shares_copies = shares_copies
         self.lent: set[LocalState] = set()  # the copies that the current call has received
         self.verified: dict[int, set[LocalState]] = {}  # by the address of a property function
@@ -112,19 +112,22 @@ class Views(ObjectLayer):
         # Without a pool, the property must see this very snapshot, to watch its variants.
         return self.pool(node, fields) or node.digest
 
-    def pool(self, node: MergedSnapshot, fields: Fields) -> Lookalikes | None:
-        """Return the pool that has all variants of a snapshot, now and later, if there is one."""
+    def pool(self, node: MergedSnapshot, fields: Fields) -> VariantPool | None:
+        """Return the pool over which to evaluate a property that reads `fields` of the snapshot.
+
+        Its later variants join the pool too. None: the snapshot must be evaluated by itself.
+        """
         key = self.projection(node.variants[0], fields).key
         if not self.has_pools or isinstance(key, LocalState):  # no other snapshot looks like it
             return None
         if (pool := self.pools.get((node.name, fields, key))) is None:
-            pool = self.pools[node.name, fields, key] = Lookalikes()
+            pool = self.pools[node.name, fields, key] = VariantPool()
         if pool not in node.watchers:
             self.add_variants(pool, node, fields)
             node.watchers[pool] = partial(self.add_variants, pool, node, fields)
         return pool
 
-    def add_variants(self, pool: Lookalikes, node: MergedSnapshot, fields: Fields) -> None:
+    def add_variants(self, pool: VariantPool, node: MergedSnapshot, fields: Fields) -> None:
         for state in node.variants:
             pool.add(self.projection(state, fields).key, state)
 
@@ -254,7 +257,7 @@ class ObjectProperty:
         results = self.evaluate_all(arguments, options, sources)
         again = partial(self, arguments)
         for source in sources:
-            if type(source) in (MergedSnapshot, Lookalikes):
+            if type(source) in (MergedSnapshot, VariantPool):
                 source.watchers[self, *sources] = again
         return results[0]  # all variants agree on whether the property holds
 
@@ -280,7 +283,7 @@ class ObjectProperty:
     ) -> list[bool | str]:
         """Return the result for each choice of variants. Requests a rebuild if they disagree."""
         varying = [s for s, variants in zip(sources, options, strict=True) if len(variants) > 1]
-        is_pooled = Lookalikes in map(type, varying)  # then some choices may occur in no state
+        is_pooled = VariantPool in map(type, varying)  # then some choices may occur in no state
         try:
             results = [self.evaluate(names, options, keys) for keys in product(*options)]
         except (RoamcheckError, RebuildModel, MemoryError):

@@ -23,7 +23,7 @@ from roamcheck.nodes.sends import Raised, ResetTimer, Send
 
 from .channels import is_overdue, payload
 from .dialling import make_requests, parts_of, serve
-from .layout import ORIGIN, Channel, NodeLayout, SlotName
+from .layout import HALF_OPEN, ORIGIN, Channel, NodeLayout, SlotName
 from .validation import require_node
 
 DIALS = (Open, Close)
@@ -224,9 +224,9 @@ class StepExecution:
         for monitor in self.layout.monitors:
             self.append(monitor, ("sent", node, to, message))
         # A synchronous link delivers within this step, unless it has failed and the sender has not
-        # noticed yet (the "fallen" flag).
+        # noticed yet (the HALF_OPEN flag).
         is_synchronous = (node, to) in self.layout.policy.synchronous
-        if is_synchronous and not self.values.get(("fallen", node, to)):
+        if is_synchronous and not self.values.get((HALF_OPEN, node, to)):
             if to in self.values:
                 self.sync_queue.append((node, to, message))
             else:  # a receiver that never replies need not be read by the step
@@ -262,7 +262,7 @@ class StepExecution:
 
     def is_live(self, node: str, other: str) -> bool:
         """Return whether a node is linked to `other`, and the link has not failed unnoticed."""
-        return self.values[node].linked(other) and not self.values.get(("fallen", node, other))
+        return self.values[node].linked(other) and not self.values.get((HALF_OPEN, node, other))
 
     def can_reach(self, node: str, other: str) -> bool:
         """Return whether dialling would succeed."""
@@ -288,13 +288,13 @@ class StepExecution:
 
         `ends` defaults to both ends of each link that the change closes or opens.
 
-        The slot ("fallen", u, v) is set while u has not noticed that its link to v is down. If the
+        The slot (HALF_OPEN, u, v) is set while u has not noticed that its link to v is down. If the
         change would reopen that link, the layout is told which node has to wait.
         """
         if ends is None:
             ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]
         for u, v in ends:
-            if self.values.get(("fallen", u, v)):
+            if self.values.get((HALF_OPEN, u, v)):
                 for dialler, peer, *_ in change.opens:
                     if {dialler, peer} == {u, v}:
                         self.layout.on_waiting_reconnect(dialler)
@@ -383,19 +383,19 @@ class StepExecution:
     def apply_change(self, change: Change) -> Iterator[StepExecution]:
         """Apply a move's effect, and yield each resulting branch.
 
-        Links go down first; an end that detects this later gets its "fallen" flag. Then nodes are
+        Links go down first; an end that detects this later gets its HALF_OPEN flag. Then nodes are
         reset and started, new links open, and messages are injected.
         """
         # In a `Change`, `falls` are links that their first node closes, `cuts` links that fail,
         # `parts` links that close gracefully, and `forgets` nodes that lose their state. The flag
-        # ("fallen", u, v) is set while u has not noticed that its link to v is down.
+        # (HALF_OPEN, u, v) is set while u has not noticed that its link to v is down.
         closed = [(u, v) for u, v in change.falls if self.values[u].linked(v)]
         # Both lists hold ends (node, peer): those that notice in this step, and in a later one.
         now, later = self.layout.split_by_detection(closed, change.cuts)
         # If the opposite end is flagged, the link had failed before this change.
-        already_down = [end for end in later if self.values.get(("fallen", *end[::-1]))]
-        self.values |= {("fallen", *end): end not in already_down for end in later}
-        self.values |= {("fallen", *end): False for end in now}
+        already_down = [end for end in later if self.values.get((HALF_OPEN, *end[::-1]))]
+        self.values |= {(HALF_OPEN, *end): end not in already_down for end in later}
+        self.values |= {(HALF_OPEN, *end): False for end in now}
         # Let the layout update the ghost state of each node whose link has just failed unnoticed.
         for end in later:
             self.append(
@@ -410,7 +410,7 @@ class StepExecution:
             self.reset(who)
             # A reset node has nothing left to notice: drop its link, flag and outgoing messages.
             for end in [end for end in later if end[0] == who]:
-                self.values |= {end: (), ("fallen", *end): False}
+                self.values |= {end: (), (HALF_OPEN, *end): False}
                 if self.values[who].linked(end[1]):
                     self.values[who] = self.values[who].without_link(end[1])
             for name in self.layout.volatile_slots(who):

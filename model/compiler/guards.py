@@ -1,4 +1,4 @@
-"""Set up the guards for a network's frozen nodes, function moves and properties."""
+"""Set up the purity guards for a network's frozen nodes, function moves and properties."""
 
 from __future__ import annotations
 

@@ -23,14 +23,16 @@ from roamcheck.nodes.values.snapshot import NO_OBJECTS
 
 Channel = tuple[str, str]  # sender, receiver
 # Identifies a slot. Besides a node, a channel and the constants below, there are ("back", u, v) for
-# u's undelivered messages, ("fallen", u, v) for a disconnect that u has yet to detect, and ("wish",
-# u, "") for u's link requests. Stored slot labels are derived from these tags.
+# u's undelivered messages, (HALF_OPEN, u, v) for a disconnect that u has yet to detect, and
+# ("wish", u, "") for u's link requests. Stored slot labels are derived from these tags.
 SlotName = str | tuple[str, ...]
 Accesses = tuple[list[SlotName], list[SlotName]]  # the slots read, and those appended to
 BUDGET = ("left",)
 GROUND = ("ground",)
 ORIGIN = ("origin",)
-LANE = "lane "  # with a number, the tag of a further channel between two nodes
+HALF_OPEN = "fallen"  # stored traces spell the tag this way
+# A *lane* is the room for one live TCP connection between two nodes: a channel in each direction.
+LANE = "lane "  # with a number, the tag of the channels of a further lane
 
 
 @serialized_as("Origin")
@@ -90,7 +92,7 @@ class NodeLayout(ABC):
 
         `nodes` holds the nodes by name. `monitors` names those that are told of every send and
         delivery. A slot named (u, v) is the channel from u to v. ("back", u, v) queues u's
-        undelivered messages to v. ("fallen", u, v) is set while u has not noticed that its link to
+        undelivered messages to v. (HALF_OPEN, u, v) is set while u has not noticed that its link to
         v is down.
         """
         self.nodes = nodes
@@ -98,10 +100,10 @@ class NodeLayout(ABC):
         self.policy = policy
         self.monitors = monitors
         self.slot = {name: slot for slot, name in enumerate(names)}
-        # These three lists hold pairs (u, v): for the channels, "back" queues and "fallen" flags.
+        # These three lists hold pairs (u, v): for the channels, "back" queues and HALF_OPEN flags.
         self.channels = [(n[0], n[1]) for n in names if isinstance(n, tuple) and len(n) == 2]
         self.return_channels = [(name[1], name[2]) for name in names if has_tag(name, "back")]
-        self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, "fallen")]
+        self.half_open_ends = [(name[1], name[2]) for name in names if has_tag(name, HALF_OPEN)]
         # By slot, the channel of which it is a further lane.
         self.further_lanes = {
             name: channel for channel in self.channels for name in self.lane_slots(channel)[1:]
@@ -244,8 +246,8 @@ class NodeLayout(ABC):
         both = [end for u, v in falls for end in ((u, v), (v, u))]
         cut = [end for u, v in cuts for end in ((u, v), (v, u))]
         later = [end for end in both if end not in falls] + cut
-        # An end (node, peer) can be late only if it has a "fallen" flag to remember the failure.
-        later = [end for end in later if ("fallen", *end) in self.slot]
+        # An end (node, peer) can be late only if it has a HALF_OPEN flag to remember the failure.
+        later = [end for end in later if (HALF_OPEN, *end) in self.slot]
         return [end for end in (*both, *cut) if end not in later], later
 
     def on_disturbed(self, cause: str, sender: str, receiver: str) -> None:

@@ -1,7 +1,8 @@
 """The slots, handlers and footprints of a user-defined network.
 
-A slot exists only if the network can use it: a channel needs a receiver, and a "fallen" flag a link
-that can break. Footprints may name slots that do not exist; `StepFactory.footprint` skips those.
+A slot exists only if the network can use it: a channel needs a receiver, and a HALF_OPEN flag a
+link that can break. Footprints may name slots that do not exist; `StepFactory.footprint` skips
+those.
 """
 
 from __future__ import annotations
@@ -54,6 +55,7 @@ from .guards import NetworkGuards
 from .layout import (
     BUDGET,
     GROUND,
+    HALF_OPEN,
     ORIGIN,
     Accesses,
     Channel,
@@ -206,7 +208,7 @@ class NetworkLayout(NodeLayout):
     def slot_names(self, nodes: Collection[str], policy: LinkPolicy) -> list[SlotName]:
         """Return the slots that the network needs, in the order of the state vector.
 
-        The tags are "back" for messages waiting to return to their sender, "fallen" for a link
+        The tags are "back" for messages waiting to return to their sender, HALF_OPEN for a link
         failure that one end has not noticed, and "wish" for a node's link requests. GROUND holds
         the environment's state, BUDGET the remaining moves and faults, and ORIGIN the initial state
         to which restarts return.
@@ -229,7 +231,7 @@ class NetworkLayout(NodeLayout):
             *nodes,
             *channels,
             *(("back", *channel) for channel in returns),
-            *(("fallen", *end) for end in ends if end in half_open),
+            *((HALF_OPEN, *end) for end in ends if end in half_open),
             *(("wish", name, "") for name in nodes if policy.has_dialling),
             *self.fault_slots,
             *([GROUND] if net.environment is not None else []),
@@ -314,9 +316,9 @@ class NetworkLayout(NodeLayout):
             early=early,
         )
         # The slots that are equal in all initial states. Queues start empty, and no link has an
-        # unnoticed failure ("fallen"). GROUND is the environment's state.
+        # unnoticed failure (HALF_OPEN). GROUND is the environment's state.
         shared: dict[SlotName, Any] = dict.fromkeys(self.names, ()) | self.fault_slots
-        shared |= {name: False for name in self.names if has_tag(name, "fallen")}
+        shared |= {name: False for name in self.names if has_tag(name, HALF_OPEN)}
         shared |= {
             name: value
             for name, value in ((BUDGET, budget), (GROUND, net.environment))
@@ -569,9 +571,9 @@ class NetworkLayout(NodeLayout):
         # Only the handlers of the `involved` nodes can run, so only they can send.
         extra = self.fault_reads("relink", *pairs, *[(v, u) for u, v in pairs])
         pairs += [channel for channel in self.policy.synchronous if channel[0] in involved]
-        # "fallen" flags an unnoticed failure, "wish" queues link requests, and "back" queues
+        # HALF_OPEN flags an unnoticed failure, "wish" queues link requests, and "back" queues
         # messages that return to their sender.
-        flags = [("fallen", *channel) for u, v in pairs for channel in ((u, v), (v, u))]
+        flags = [(HALF_OPEN, *channel) for u, v in pairs for channel in ((u, v), (v, u))]
         channels = [channel for channel in self.channels if channel[0] in involved]
         requests = [("wish", name, "") for name in involved] if self.policy.has_dialling else []
         returns = [("back", *channel) for channel in now]

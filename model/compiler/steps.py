@@ -38,7 +38,16 @@ from .branching import SlotValues as SlotValues
 from .channels import Arrival, Removal, is_ready, payload
 from .execution import Outcome, StepExecution
 from .hints import StepKey
-from .layout import BUDGET, GROUND, Accesses, Channel, NodeLayout, SlotName, nonempty_guard
+from .layout import (
+    BUDGET,
+    GROUND,
+    HALF_OPEN,
+    Accesses,
+    Channel,
+    NodeLayout,
+    SlotName,
+    nonempty_guard,
+)
 
 SELECTION_CACHE_SIZE = 1_000  # values of one channel
 Arguments = tuple[tuple[str, str], ...]
@@ -234,9 +243,9 @@ class StepFactory:
         # Duplication is a fault that need never happen, like a loss.
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
         action = "deliver again later" if duplicate else "deliver"
-        # "fallen" is set while the link is down unnoticed. "in doubt", if the layout has it,
+        # HALF_OPEN is set while the link is down unnoticed. "in doubt", if the layout has it,
         # records the delivered messages.
-        reads = [*reads, ("fallen", u, v), *self.layout.fault_reads("deliver", channel)]
+        reads = [*reads, (HALF_OPEN, u, v), *self.layout.fault_reads("deliver", channel)]
         accesses = reads, [*appends, ("in doubt", *channel)]
         ends = (("from", u), ("to", v))
         if takes_head:
@@ -258,10 +267,10 @@ class StepFactory:
     ) -> Arrival | Disabled:
         """Return how an item of a channel arrives, or why it cannot.
 
-        Nothing arrives while the link is down and its sender has yet to notice ("fallen"). Each
+        Nothing arrives while the link is down and its sender has yet to notice (HALF_OPEN). Each
         fault may then delay the message or add to its `Arrival`.
         """
-        if slots.get(("fallen", *channel)):
+        if slots.get((HALF_OPEN, *channel)):
             self.layout.on_disturbed(LINK_DOWN, *channel)
             return Disabled(f"the link between {channel[0]} and {channel[1]} is up")
         arrival = Arrival(item, connection, lane=lane)
@@ -299,8 +308,8 @@ class StepFactory:
         """Yield the steps that lose a message; with `return_lost`, its sender gets it back.
 
         `cost` charges the loss budget, and is None if that is unlimited. Nothing is lost while the
-        link is down unnoticed ("fallen"). In `report_loss`, `rest` holds a FIFO channel's new value
-        and `removals` the `Removal` to append to an unordered one.
+        link is down unnoticed (HALF_OPEN). In `report_loss`, `rest` holds a FIFO channel's new
+        value and `removals` the `Removal` to append to an unordered one.
         """
         u, v = channel
         is_reported = self.policy.reports_losses
@@ -326,7 +335,7 @@ class StepFactory:
 
         def lose_from_fifo(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
             messages = slots[channel]
-            if not messages or slots.get(("fallen", u, v)):
+            if not messages or slots.get((HALF_OPEN, u, v)):
                 yield link_is_down if messages else is_empty
                 return
             for k, message in enumerate(messages):
@@ -336,18 +345,18 @@ class StepFactory:
                     yield from report_loss(slots, message, {channel: rest}, {})
 
         def lose_head(slots: SlotValues, head: Any) -> Sequence[Outcome | Disabled]:
-            if slots.get(("fallen", u, v)):
+            if slots.get((HALF_OPEN, u, v)):
                 return [link_is_down]
             return report_loss(slots, head, {}, {})
 
         def lose_from_unordered(slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
-            if slots.get(("fallen", u, v)):
+            if slots.get((HALF_OPEN, u, v)):
                 yield link_is_down
             else:
                 yield from report_loss(slots, message, {}, {channel: [Removal(message)]})
 
         reads, appends = self.layout.handler_accesses(u) if is_reported else ([], [])
-        accesses = ([("fallen", u, v), *reads], appends)
+        accesses = ([(HALF_OPEN, u, v), *reads], appends)
         ends = (("from", u), ("to", v))
         if self.policy.is_fifo and self.policy.has_random_losses:
             yield from self.make_steps(
@@ -479,11 +488,11 @@ class StepFactory:
     def detect_disconnect(self, channel: Channel, arguments: Arguments) -> Iterator[Step]:
         """Yield the steps in which the channel's sender detects that its link is down.
 
-        They are enabled while the sender's "fallen" flag is set. Its messages in flight may go to
+        They are enabled while the sender's HALF_OPEN flag is set. Its messages in flight may go to
         the "back" queue, to be returned later. `arguments` label the steps in traces.
         """
         u, v = channel
-        flag = ("fallen", *channel)
+        flag = (HALF_OPEN, *channel)
         disabled = Disabled(f"{u} has an undetected disconnect from {v}")
 
         def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
@@ -524,8 +533,8 @@ class StepFactory:
 
         `effect` maps the environment state or a node's neighbours, from `input_slot`, to a Change
         or to the reason why the move is disabled. `cost` charges a budget, and `serves` is the slot
-        whose pending work the move processes. A "fallen" flag marks an end that has yet to detect a
-        disconnect.
+        whose pending work the move processes. A HALF_OPEN flag marks an end that has yet to detect
+        a disconnect.
         """
 
         effect = memoize(effect)
@@ -542,7 +551,7 @@ class StepFactory:
             if isinstance(change, str):
                 return Disabled(change, permanent=isinstance(change, PermanentReason))
             reads, appends = self.layout.change_accesses(change, argument)
-            flags = [("fallen", *channel) for channel in ends_to_await(change)]
+            flags = [(HALF_OPEN, *channel) for channel in ends_to_await(change)]
             return self.footprint(([input_slot, *flags, *reads], appends))
 
         def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
@@ -572,7 +581,7 @@ class StepFactory:
                     deferred_reason, permanent=isinstance(deferred_reason, PermanentReason)
                 )
 
-        flags = [("fallen", *channel) for channel in awaited_ends or ()]
+        flags = [(HALF_OPEN, *channel) for channel in awaited_ends or ()]
         reads, appends = max_accesses
         reads = [input_slot, *flags, *reads]
         steps = self.make_steps(

@@ -9,7 +9,7 @@ from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.hints import ReductionHints
-from roamcheck.model.compiler.layout import BUDGET, GROUND, Channel, SlotName
+from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, Channel, SlotName
 from roamcheck.model.compiler.steps import SlotValues
 from roamcheck.model.interface import (
     Disabled,
@@ -213,8 +213,8 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
         if not is_pending or (u not in world.broker and not slots[u].linked(v)):
             reason = f"{u} waits for {v} to acknowledge something"
             yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
-        # "fallen" flags a link failure that u has not noticed. Reasons state the unmet condition.
-        elif slots.get(("fallen", *channel)):
+        # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
+        elif slots.get((HALF_OPEN, *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif not early and (slots[channel] or slots[reverse]):
             yield Disabled(f"no message is in flight between {u} and {v}")
@@ -229,7 +229,7 @@ def retransmit(world: World, channel: Channel, early: bool = False) -> Iterator[
     kind, cost = (
         (StepKind.LOSS, MoveCost(free_budget="repeats")) if early else (StepKind.PROTOCOL, None)
     )
-    reads: list[SlotName] = [u, ("fallen", *channel)] if early else [u, channel, (v, u)]
+    reads: list[SlotName] = [u, (HALF_OPEN, *channel)] if early else [u, channel, (v, u)]
     serves = None if early else u
     yield from world.factory.make_steps(
         action, ends, kind, act, accesses=(reads, [channel]), serves=serves, cost=cost
@@ -252,8 +252,8 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     def act(slots: SlotValues, head: Any) -> Iterator[Outcome | Disabled]:
         # Frame and Earlier are wrappers; `lossy` refers to the message inside.
         message_kind = kind(head.message if isinstance(head, Frame | Earlier) else head)
-        # "fallen" flags a link failure that u has not noticed. Reasons state the unmet condition.
-        if slots.get(("fallen", *channel)):
+        # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
+        if slots.get((HALF_OPEN, *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif lossy and message_kind not in lossy:
             yield Disabled(f"{message_kind} may be lost")
@@ -272,7 +272,7 @@ def lose(world: World, channel: Channel) -> Iterator[Step]:
     if is_reported:
         reads, appends = world.handler_accesses(u)
     # The slots read, and those appended to. "back" queues messages that return to u.
-    accesses = [("fallen", *channel), *reads], [("back", *channel), *appends]
+    accesses = [(HALF_OPEN, *channel), *reads], [("back", *channel), *appends]
     ends = (("from", u), ("to", v))
     cost = MoveCost(free_budget="losses")
     yield from world.factory.make_steps(
@@ -287,7 +287,7 @@ def slot_label(world: World, name: SlotName) -> str:
     """Return a slot's name as traces store it.
 
     A name is a node, a channel (sender, receiver), a triple (tag, node, peer), GROUND for the
-    overlay, or the budget. "fallen" tags a link failure that the node has not noticed, and "back"
+    overlay, or the budget. HALF_OPEN tags a link failure that the node has not noticed, and "back"
     its undelivered messages.
     """
     match name:
@@ -295,7 +295,7 @@ def slot_label(world: World, name: SlotName) -> str:
             return name
         case (u, v):
             return f"{u}→{v}"
-        case ("fallen", u, v):
+        case (tag, u, v) if tag == HALF_OPEN:
             return f"fallen {u}–{v}"
         case (tag, u, v):
             return f"{'returned' if tag == 'back' else tag} {u}→{v}"
@@ -359,7 +359,7 @@ def build(world: World, properties: Collection[str] | None = None) -> Model:
             commute=partial(commute, world),
         ),
         # Fairness does not force a node to notice a failed link, which these slots flag.
-        unfair_slots=frozenset(world.slot["fallen", *channel] for channel in world.half_open_ends),
+        unfair_slots=frozenset(world.slot[HALF_OPEN, *channel] for channel in world.half_open_ends),
         bound=period_bound(world.scenario),
     )
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from roamcheck.model.compiler.execution import StepExecution
-from roamcheck.model.compiler.layout import BUDGET, GROUND, SlotName
+from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, SlotName
 from roamcheck.model.interface import State
 from roamcheck.spec.messages import NOBODY, BrokerId, FilterId, PublisherId, SubscriberId
 from roamcheck.spec.repaired.frames import LayeredPublisher, LayeredSubscriber
@@ -27,7 +27,7 @@ def initial_state(world: World) -> State:
     scenario = world.scenario
     overlay = world.initial_overlay
     slots: dict[SlotName, Any] = dict.fromkeys(world.names, ())
-    slots |= {("fallen", *end): False for end in world.half_open_ends}
+    slots |= {(HALF_OPEN, *end): False for end in world.half_open_ends}
     slots |= {GROUND: overlay, BUDGET: ScenarioBudget((), free_budget(scenario))}
     brokers = {b: initial_broker(world, overlay, b) for b in world.broker}
     for p in scenario.publishers:

@@ -16,6 +16,7 @@ from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import (
     BUDGET,
     GROUND,
+    HALF_OPEN,
     Accesses,
     Channel,
     LinkPolicy,
@@ -159,7 +160,7 @@ class World(NodeLayout):
         """Return the channels and their bookkeeping slots, in the order of the state vector.
 
         A channel is (sender, receiver). A "back" slot queues undelivered messages for their sender.
-        A "fallen" slot flags a link failure that this end has not noticed. `client_channels` lists
+        A HALF_OPEN slot flags a link failure that this end has not noticed. `client_channels` lists
         both directions of every possible client link. With `instant`, those are synchronous and
         need no slot.
         """
@@ -187,7 +188,7 @@ class World(NodeLayout):
             *channels,
             *(("back", *channel) for channel in returnable if returns_later),
             *(("in doubt", *channel) for channel in from_brokers if is_doubtful),
-            *(("fallen", *end) for end in half_open),
+            *((HALF_OPEN, *end) for end in half_open),
         ]
 
     def possible_brokers(self, client: str) -> tuple[BrokerId, ...]:
@@ -289,10 +290,10 @@ class World(NodeLayout):
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         """Return the slots that a change may access. `move_input` holds a moving client's links."""
         # The link ends (node, peer) that notice a failure in this step, and in a later one.
-        # "fallen" flags an unnoticed failure, and "back" queues messages that return to their
+        # HALF_OPEN flags an unnoticed failure, and "back" queues messages that return to their
         # sender.
         now, later = self.split_by_detection(change.falls, change.cuts)
-        reads: list[SlotName] = [("fallen", *channel) for channel in (*now, *later)]
+        reads: list[SlotName] = [(HALF_OPEN, *channel) for channel in (*now, *later)]
         reads += [end for pair in change.meets for end in pair]
         now += [end for u, v in change.parts for end in ((u, v), (v, u))]
         appends: list[SlotName] = [("back", *channel) for channel in now]
@@ -313,7 +314,7 @@ class World(NodeLayout):
             if actor in self.broker:
                 accesses = [self.broker_accesses(actor)]
             elif self.instant:
-                reads += [("fallen", actor, b) for b in others]
+                reads += [(HALF_OPEN, actor, b) for b in others]
                 accesses = [self.handler_accesses(b, actor) for b in others]
             else:
                 accesses = [([], [(actor, b) for b in others])]

@@ -114,14 +114,14 @@ def inner_blocks(statement: ast.stmt) -> list[Sequence[ast.stmt]]:
 def expected_statements(block: Sequence[ast.stmt]) -> list[ast.stmt]:
     """Return the statements of a block that do something, and are meant to run."""
     statements = [*block]
-    # A guard is meant never to run, and so are the simple statements that prepare its message.
-    if statements and is_guard(statements[-1]):
+    # A `raise` is meant never to run, and so are the simple statements that prepare its message.
+    if statements and always_raises(statements[-1]):
         while statements and not any(inner_blocks(statements[-1])):
             statements.pop()
     return [statement for statement in statements if not does_nothing(statement)]
 
 
-def is_guard(statement: ast.stmt) -> bool:
+def always_raises(statement: ast.stmt) -> bool:
     """Return whether a statement always raises."""
     match statement:
         case ast.Raise():

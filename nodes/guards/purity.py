@@ -213,7 +213,7 @@ class Guards:
         """Prepare for the import of a new module, and return what to call after it."""
         return partial(self.shared.add_imported, name, self.shared.unchanged())
 
-    def needs_survey(self) -> bool:
+    def needs_dry_run(self) -> bool:
         """Return whether to look for further refusals before reporting one, as for programs."""
         return False
 

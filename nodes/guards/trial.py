@@ -1,10 +1,10 @@
 """Give doubtful code a trial instead of a refusal.
 
 A handler that logs how long it took, or fills a memo table, is as good as pure. One that stores the
-time, or shares that table with another node, is not. No scan can tell them apart. So a sample of
-the calls is repeated before a verdict, once with the shared state as it is by then, and once with
-the state from before the search. A different result is a refusal. Agreement proves nothing, so it
-leaves a warning.
+time, or shares that table with another node, is not. No scan can tell them apart. So in a
+*trial*, a sample of the calls is repeated before a verdict, once with the shared state as it is by
+then, and once with the state from before the search. A different result is a refusal. Agreement
+proves nothing, so it leaves a warning.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ equal items would look like one state.
 
 From 3.14 on, the iterators of `itertools` cannot be pickled, which hides their counters too.
 
-Memory is only read, and only within the object. A frame's layout is not taken on trust: a trial on
+Memory is only read, and only within the object. A frame's layout is not taken on trust: a test on
 a known generator must give the known answer, or else generators are refused.
 """
 
@@ -68,7 +68,7 @@ def stack_integers(generator: Any) -> list[int]:
     return [word >> TAG_BITS for word in words[start:end] if word & INTEGER_TAG == INTEGER_TAG]
 
 
-def trial_loops() -> Iterator[Any]:
+def sample_loops() -> Iterator[Any]:
     """Yield generators that are in the first round of a loop over each kind of sequence."""
 
     def loop(items: Any) -> Iterator[None]:
@@ -90,7 +90,7 @@ def has_iterator(generator: Any) -> bool:
 
 
 def counts_rounds(generator: Any) -> bool:
-    """Return whether the stack of one of the `trial_loops` shows how often it has looped."""
+    """Return whether the stack of one of the `sample_loops` shows how often it has looped."""
     before = stack_integers(generator)
     next(generator)
     return (before, stack_integers(generator)) == ([1], [2])
@@ -99,7 +99,7 @@ def counts_rounds(generator: Any) -> bool:
 @cache
 def hides_loop_indices() -> bool:
     """Return whether some loops have no iterator. Raises UnsupportedState if unreadable."""
-    hidden = [generator for generator in trial_loops() if not has_iterator(generator)]
+    hidden = [generator for generator in sample_loops() if not has_iterator(generator)]
     if not all(map(counts_rounds, hidden)):
         raise UnsupportedState(HIDDEN_LOOPS)
     return bool(hidden)

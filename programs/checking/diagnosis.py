@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from roamcheck.checker.core.diagnosis.growth import GrownPart, is_rising, per_round
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
 from roamcheck.programs.runtime.clock import Clock
-from roamcheck.programs.runtime.readings import Reading
+from roamcheck.programs.runtime.clock_readings import ClockReading
 
 from .structure import program_shape
 
@@ -107,7 +107,7 @@ def totals(program: Any) -> Counter[Place]:
 
 
 def is_leaf(value: object) -> bool:
-    return value is None or isinstance(value, (*SINGLETONS, Logger, Reading))
+    return value is None or isinstance(value, (*SINGLETONS, Logger, ClockReading))
 
 
 def items_of(value: Any) -> list[Any]:

@@ -16,7 +16,7 @@ from roamcheck.model.classes.live import InputLog, LiveNode
 from roamcheck.nodes.sends import Note, ResetTimer
 from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.snapshot import unpack
-from roamcheck.programs.runtime.readings import Reading, Timestamp, is_number
+from roamcheck.programs.runtime.clock_readings import ClockReading, Timestamp, is_number
 
 from .structure import program_shape
 
@@ -64,7 +64,7 @@ def behaviour(
 
 
 def are_same_number(left: Any, right: Any) -> bool:
-    left, right = (v.number() if issubclass(type(v), Reading) else v for v in (left, right))
+    left, right = (v.number() if issubclass(type(v), ClockReading) else v for v in (left, right))
     is_numeric = is_number(left) and is_number(right)
     return is_numeric and math.isclose(left, right, rel_tol=0, abs_tol=1e-6)
 

@@ -2,7 +2,7 @@
 
 Without `latency`, the program moves its own clock: to the next deadline, or by one `tick`. With it,
 the model's ticks move all clocks together, and a timeout only releases the timers that are due.
-`readings.py` explains how much of the time is part of a state.
+`clock_readings.py` explains how much of the time is part of a state.
 """
 
 from __future__ import annotations
@@ -18,8 +18,7 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.class_node import Effects, Node
 from roamcheck.nodes.timing import CLOCK, OF_CLOCK, PATIENT_CLOCK, RESUMING, TICK_DIVIDES, Precision
 
-from .detection import names_stand_in, watch
-from .readings import (
+from .clock_readings import (
     CHECKER,
     EPOCH,
     LATEST,
@@ -34,6 +33,7 @@ from .readings import (
     nanoseconds,
     revealed,
 )
+from .detection import names_stand_in, watch
 
 # How much of the current time a state has. At the last level, readings are of type `float` itself.
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)

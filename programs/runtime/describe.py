@@ -18,9 +18,9 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.segments import Segment
 
 from .clock import Timer as Pending
+from .clock_readings import SECOND
 from .discarded import COPIES
 from .frames import Place, place_in, running_frames, suspended_frames
-from .readings import SECOND
 from .waits import Wait, Waits
 
 MAX_BYTES = 48  # characters of one payload

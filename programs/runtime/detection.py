@@ -24,7 +24,7 @@ from typing import Any
 
 from roamcheck.nodes.recording import ACTIVE, MONITORING, claim_tool
 
-from .readings import INDIFFERENT, Elapsed, Instant, Source, Timestamp, module_of
+from .clock_readings import INDIFFERENT, Elapsed, Instant, Source, Timestamp, module_of
 
 STAND_INS = (Instant, Elapsed, Timestamp)
 NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")

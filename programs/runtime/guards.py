@@ -1,8 +1,8 @@
 """The guards of a network with programs: the same rules, but all refusals are reported together.
 
 A library may draw random numbers in three places and fill five globals on first use. Each ends the
-check, as for any node. Before the error is shown, a *survey* runs some more steps with the stubs
-that it will suggest, to find the rest. Nothing else that a survey computes is ever used. It admits
+check, as for any node. Before the error is shown, a *dry run* runs some more steps with the stubs
+that it will suggest, to find the rest. Nothing else that a dry run computes is ever used. It admits
 no use of files or of the environment: only the user can declare those harmless.
 """
 
@@ -26,8 +26,8 @@ from roamcheck.nodes.guards.watches import Watch
 from .detection import prepare
 from .environment import INSTALLATION_MODULES
 from .object_ids import ID_STUB, recording_addresses
+from .obstacles import SUGGESTED_STUBS, Obstacle, report, suggested_stub
 from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, refuse, stop
-from .remedies import SUGGESTED_STUBS, Obstacle, report, suggested_stub
 from .sockets import STAND_INS
 
 T = TypeVar("T")
@@ -39,15 +39,15 @@ RANDOM_MODULES = ("random", "secrets", "uuid")
 
 
 class ProgramGuards(Guards):
-    """Keeps each obstacle that it has refused, or in a survey has let pass."""
+    """Keeps each obstacle that it has refused, or in a dry run has let pass."""
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self.has_only_programs = all(getattr(kind, "_is_program", False) for kind in self.kinds)
-        self.declared = self.shared.harmless  # a survey adds to those of `shared`
+        self.declared = self.shared.harmless  # a dry run adds to those of `shared`
         self.obstacles: dict[object, Obstacle] = {}
         self.missing_stubs: list[tuple[Stubs, str]] = []
-        self.is_surveying = False
+        self.is_dry_run = False
 
     # ---- calls -----------------------------------------------------------------------------------
 
@@ -122,7 +122,7 @@ class ProgramGuards(Guards):
     # ---- shared state ----------------------------------------------------------------------------
 
     def require_unchanged(self, watches: Sequence[Watch], where: object, others: str = "") -> None:
-        if self.refusal is None and self.admit_changes(watches) and not self.is_surveying:
+        if self.refusal is None and self.admit_changes(watches) and not self.is_dry_run:
             self.refusal = self.report()
         if self.refusal is not None:
             raise ModelError(self.refusal)
@@ -140,17 +140,17 @@ class ProgramGuards(Guards):
             watches = [*self.shared.scan.watches]
         return len(self.obstacles) > before
 
-    # ---- the survey ------------------------------------------------------------------------------
+    # ---- the dry run -----------------------------------------------------------------------------
 
-    def needs_survey(self) -> bool:
-        return bool(self.obstacles) and not self.is_surveying
+    def needs_dry_run(self) -> bool:
+        return bool(self.obstacles) and not self.is_dry_run
 
     def should_repeat(self) -> bool:
-        return super().should_repeat() and not self.is_surveying
+        return super().should_repeat() and not self.is_dry_run
 
-    def apply_remedies(self) -> bool:
-        """Begin or continue a survey. Return whether a step that was refused may now succeed."""
-        self.is_surveying = True
+    def apply_fixes(self) -> bool:
+        """Begin or continue a dry run. Return whether a step that was refused may now succeed."""
+        self.is_dry_run = True
         self.refusal = None
         before = len(self.shared.harmless)
         self.admit_changes([*self.shared.scan.watches])  # a refused call has not been compared
@@ -160,9 +160,9 @@ class ProgramGuards(Guards):
             stubs.add({path: suggested_stub(path, stubs.kind)})
         return has_changed
 
-    def end_survey(self) -> str:
-        """Return the refusal. It is final, since the memoized reactions rest on the remedies."""
-        self.apply_remedies()
+    def end_dry_run(self) -> str:
+        """Return the refusal. It is final, since the memoized reactions rest on the fixes."""
+        self.apply_fixes()
         self.refusal = self.report()
         return self.refusal
 

@@ -1,7 +1,7 @@
 """What a program gets from `id`: an address, which differs from copy to copy.
 
 That is harmless until the program keeps or sends it. Then the step is not repeatable, and
-`recording_addresses` finds the line. The remedy, `stable_id`, is a stub that the user must name: a
+`recording_addresses` finds the line. The fix, `stable_id`, is a stub that the user must name: a
 number from it does not match the address that a property, an import or the standard library gets.
 """
 

@@ -17,7 +17,7 @@ from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.values.identity import SCALARS, attributes
 from roamcheck.nodes.values.text import Verbatim
 
-from .readings import Elapsed, Instant
+from .clock_readings import Elapsed, Instant
 from .settings import Settings
 from .waits import peer_of
 

@@ -20,7 +20,7 @@ from roamcheck.nodes.values.class_layout import Reader
 from roamcheck.nodes.values.interpreter import WORD, read_bytes
 
 from .clock import Clock
-from .readings import Elapsed, Instant
+from .clock_readings import Elapsed, Instant
 
 # A default name has a counter of the whole process in it, and another may have an address.
 ARBITRARY_NAME = re.compile(r"^Task-\d+$|0x[0-9a-f]{8,}|\d{12,}")

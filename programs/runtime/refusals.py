@@ -23,7 +23,7 @@ from roamcheck.nodes.class_node import Effects
 from roamcheck.nodes.guards.barrier import THIS_THREAD, find_caller, install_audit_hook
 from roamcheck.nodes.progress import PROGRESS
 
-from .remedies import Obstacle
+from .obstacles import Obstacle
 
 THREAD = "threads and executors are not modelled; call the function directly, or stub it"
 PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"
@@ -117,7 +117,7 @@ def stop(obstacle: Obstacle) -> NoReturn:
     if (effects := RUNNING.effects) is not None:
         effects.refusal = effects.refusal or obstacle.text
         if RUNNING.obstacles is not None:
-            # The nodes of one class need one remedy, so only the first is named.
+            # The nodes of one class need one fix, so only the first is named.
             named = obstacle._replace(text=f"{effects.name} {obstacle.text}")
             RUNNING.obstacles.setdefault(obstacle, named)
     raise Refused(obstacle.text)

@@ -14,7 +14,7 @@ from typing import Any
 
 from roamcheck.nodes.class_node import CURRENT
 
-from .readings import LIBRARY, SECOND, module_of, revealed
+from .clock_readings import LIBRARY, SECOND, module_of, revealed
 
 CLOCKS = ("time", "monotonic", "perf_counter")
 # These read the clock unless they are given a time, after so many other arguments.

@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck import ALL, Timing, check, replay, search, simulate
 from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
 
@@ -125,7 +125,7 @@ def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
     safety = {"at_last": (), "leads_to": (), "rests": False}
     expected = verdicts(seed, **safety)
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
-    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
+    monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)
     assert statuses(check(random_network(seed, **safety))) == expected
 
 

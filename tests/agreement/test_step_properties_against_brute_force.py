@@ -10,7 +10,7 @@ from roamcheck import check
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import (
     search_to_fixed_point,
 )
@@ -127,7 +127,7 @@ def test_distributed_engine(family, monkeypatch):
 def test_partial_order_reduction():
     def is_violated(model):
         full = MemoizedSearch(model, None, None, False)
-        result = search_to_fixed_point(full, trial.stubborn_sets(full), 100 * MAX_STATES, None)
+        result = search_to_fixed_point(full, attempt.stubborn_sets(full), 100 * MAX_STATES, None)
         if result.failed is not None and isinstance(result.failed.cause, RebuildModel):
             raise result.failed.cause
         assert result.complete

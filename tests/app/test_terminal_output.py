@@ -12,13 +12,13 @@ from roamcheck import Network, Tell, check
 from roamcheck.app import report
 from roamcheck.app.commands import check as check_command
 from roamcheck.app.commands.papers import lists
-from roamcheck.app.output import GuardedStream
+from roamcheck.app.output import CheckedStream
 from support.commands import roamcheck
 
 
 @pytest.fixture
 def terminal(monkeypatch):
-    monkeypatch.setattr(GuardedStream, "isatty", lambda _: True, raising=False)
+    monkeypatch.setattr(CheckedStream, "isatty", lambda _: True, raising=False)
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setenv("NO_COLOR", "1")
 

@@ -22,10 +22,10 @@ from roamcheck import (
     linearizable,
 )
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.partial_order.attempt import stubborn_sets
 from roamcheck.checker.core.engines.memoized.partial_order.reduced_search import (
     search_to_fixed_point,
 )
-from roamcheck.checker.core.engines.memoized.partial_order.trial import stubborn_sets
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.verdict import path_of
 

@@ -10,7 +10,7 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check
 from roamcheck.programs.runtime.discarded import COPIES
-from roamcheck.programs.runtime.remedies import SUGGESTED_STUBS
+from roamcheck.programs.runtime.obstacles import SUGGESTED_STUBS
 from support.one_program import OneProgram
 
 # Each call, with the name and a word of the advice that its refusal must have.

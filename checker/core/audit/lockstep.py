@@ -351,7 +351,7 @@ class Lockstep:
 
 def input_slots(model: Model, step: Step) -> Sequence[Slot]:
     """Return the slots that decide whether a step is enabled."""
-    if step.guards or step.only_when_quiescent:
+    if step.constraints or step.only_when_quiescent:
         return range(len(model.layout.slots))
     footprint = step.footprint
     slots = (footprint.takes, step.cost and step.cost[0], *footprint.reads)

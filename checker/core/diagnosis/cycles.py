@@ -40,7 +40,7 @@ BATCHES = 4
 RUNS_PER_BATCH = 16
 MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
-TRIAL_ROUNDS = 12
+FIRST_ROUNDS = 12
 MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
 PROGRAM_ROUNDS = 128  # in place of that, since each step of a program costs milliseconds
 MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
@@ -230,7 +230,7 @@ class CycleSearch:
         if {*actions} == {"tick"}:
             return None
         states = [self.tables.state(rows[middle + offset])]
-        if not self.pump(loop, states, TRIAL_ROUNDS, self.budget):
+        if not self.pump(loop, states, FIRST_ROUNDS, self.budget):
             return None
         if (part := self.grown(states)) is None:
             return None
@@ -348,32 +348,32 @@ class CycleSearch:
         return is_unordered or all(new[: len(old)] == old for old, new in pairwise(contents))
 
     def advice(self, part: GrownPart, steps: Sequence[TraceStep]) -> str:
-        """Return the remedies that apply to this cycle and this network."""
+        """Return the fixes that apply to this cycle and this network."""
         if part.advice is not None:
             return part.advice
-        remedies = []
+        fixes = []
         actions = {step.action for step in steps}
         has_move = any(fault_of(step.step) == "may" for step in steps)
         if part.queue is None:
-            remedies.append("bound it in the model")
+            fixes.append("bound it in the model")
         elif "timeout" in actions:
-            remedies.append("limit the retries or rounds of the timer")
+            fixes.append("limit the retries or rounds of the timer")
             if self.network.has_programs():
-                remedies.append("set patient = True in its program")
+                fixes.append("set patient = True in its program")
         else:
-            remedies.append("limit what is sent")
+            fixes.append("limit what is sent")
         if has_move and self.network.at_most == ALL:
-            remedies.append("limit the `may` moves with at_most=")
+            fixes.append("limit the `may` moves with at_most=")
         if part.queue is not None:
             # A smaller capacity would exclude the initial states, and so everything.
             initial: Any = self.starts[0]
             capacity = max(2, *(len(initial[slot]) for slot in self.parts.queues))
-            remedies.append(f"set capacity={capacity}, which gives a bounded verdict")
+            fixes.append(f"set capacity={capacity}, which gives a bounded verdict")
         elif self.network.constraint is None:
-            remedies.append("add a constraint=, which gives a bounded verdict")
+            fixes.append("add a constraint=, which gives a bounded verdict")
         else:
-            remedies.append("make the constraint cover it")
-        text = ", or ".join(remedies)
+            fixes.append("make the constraint cover it")
+        text = ", or ".join(fixes)
         return f"{text[0].upper()}{text[1:]}."
 
 

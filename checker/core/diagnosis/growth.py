@@ -14,7 +14,7 @@ class GrownPart:
     name: str
     adds: str | None = None  # in each round
     queue: Slot | None = None  # its slot, if it is a queue that got longer
-    advice: str | None = None  # if this kind of part has remedies of its own
+    advice: str | None = None  # if this kind of part has fixes of its own
 
 
 def is_rising(numbers: Sequence[float]) -> bool:

@@ -21,8 +21,8 @@ from roamcheck.nodes.errors import RebuildModel
 
 from .handover import hand_over_by, hand_over_if_wide
 from .memoized.engine import MemoizedSearch
-from .memoized.partial_order.trial import (
-    ReductionTrial,
+from .memoized.partial_order.attempt import (
+    ReductionAttempt,
     finish_reduced,
     is_decided,
     is_reducible,
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from .compiled.storage.checkpoint import Checkpoint
 
 COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
-MAX_TRIAL_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
+MAX_ATTEMPT_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk
 STATE_BYTES = 150  # of a state in the memoized search, besides its slots
 SLOT_BYTES = 8
 NO_CHECKPOINT = "no checkpoint was written: the reduced search was too short to need one"
@@ -137,20 +137,20 @@ class PythonPhase:
         search = self.search = resume_or_start(model, *self.limits)
         if model.hints.keep_tables is not None:
             model.hints.keep_tables(search)
-        trial = ReductionTrial(hand_over_if_wide, observe)
-        self.schedule(search, trial)
+        attempt = ReductionAttempt(hand_over_if_wide, observe)
+        self.schedule(search, attempt)
         result = search.explore(observe)
-        if trial.is_postponed:
+        if attempt.is_postponed:
             learned["postponed"] = True
-        # The trial of partial-order reduction has taken over from the plain search.
-        if trial.reduced is not None:
-            result = trial.result(search, result)
-            search.failed_state = None  # only a search that starts afresh repeats the trial
+        # The attempt at partial-order reduction has taken over from the plain search.
+        if attempt.reduced is not None:
+            result = attempt.result(search, result)
+            search.failed_state = None  # only a search that starts afresh repeats the attempt
         if result.failed is not None:
             # A step raised. If that leads to a rebuilt model, its search may resume this one.
             suspend(search, result.failed)
             return result
-        if result.interrupted or trial.reduced is not None or not search.hands_over:
+        if result.interrupted or attempt.reduced is not None or not search.hands_over:
             return result
         self.partial = result
         self.leave(search)
@@ -175,18 +175,18 @@ class PythonPhase:
         max_states = sys.maxsize
         if max_memory is not None:
             state_bytes = STATE_BYTES + SLOT_BYTES * len(self.model.layout.slots)
-            max_states = int(max_memory * MAX_TRIAL_MEMORY / state_bytes)
+            max_states = int(max_memory * MAX_ATTEMPT_MEMORY / state_bytes)
         if not 0 < COMPILE_THRESHOLD <= max_states:
             return None
-        trial = ReductionTrial(lambda _: None, observe, max_states)
+        attempt = ReductionAttempt(lambda _: None, observe, max_states)
         search.milestone = COMPILE_THRESHOLD
-        search.on_milestone = trial
-        result = trial.result(search, search.explore(None))
+        search.on_milestone = attempt
+        result = attempt.result(search, search.explore(None))
         if result.failed is not None and isinstance(result.failed.cause, RebuildModel):
             search.failed_state = None  # as in `run`
             suspend(search, result.failed)
             return result
-        if result.interrupted or trial.reduced is not None:
+        if result.interrupted or attempt.reduced is not None:
             if checkpoint is None or result.interrupted:
                 return result
             if is_decided(search, result) or result.failed is not None:
@@ -201,11 +201,11 @@ class PythonPhase:
         search.ids.clear()
         search.states.clear()
 
-    def schedule(self, search: MemoizedSearch, trial: ReductionTrial) -> None:
+    def schedule(self, search: MemoizedSearch, attempt: ReductionAttempt) -> None:
         """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios.
 
         A reducible scenario (a model that declares its idle slots) goes to the compiled engine. A
-        reducible network runs `trial`, which tries partial-order reduction in Python, unless a
+        reducible network runs `attempt`, which tries partial-order reduction in Python, unless a
         resumed search is already past that size. Otherwise the search hands over once it is wide.
         """
         if needs_python(self.model):
@@ -215,7 +215,7 @@ class PythonPhase:
             hand_over_by(search, COMPILE_THRESHOLD)
         elif COMPILE_THRESHOLD:
             is_untried = self.reduce and len(search.states) <= COMPILE_THRESHOLD
-            search.on_milestone = trial if is_untried else hand_over_if_wide
+            search.on_milestone = attempt if is_untried else hand_over_if_wide
 
     def conclude(
         self, result: Exploration, observe: Callable[[Progress], None] | None

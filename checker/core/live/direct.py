@@ -20,6 +20,7 @@ from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
+from roamcheck.model.compiler.layout import HALF_OPEN
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import State, Step
 from roamcheck.nodes.class_node import CURRENT, DEFAULT_SECONDS
@@ -43,7 +44,7 @@ Reaction = tuple[NodeState | None, Sequence[Append], object]
 
 # These leave a handler's step as it is, unless a flag of its channel is set.
 PASSIVE_FAULTS = (Capacity, Crashes, Disconnects, Partitions, TimerResets)
-CHANNEL_FLAGS = ("fallen", "blocked")
+CHANNEL_FLAGS = (HALF_OPEN, "blocked")
 COLLECTIONS = frozenset({list, tuple, dict, set})
 STRINGS = frozenset({str})
 ORDINARY_SETS: Mapping[type, type] = {}
@@ -105,7 +106,7 @@ class DirectExecutor(NetworkExecutor):
         arguments = dict(step.arguments)
         # A function move may have the name of a built-in step, but it serves no slot.
         is_built_in = step.serves is not None or [*arguments] == ["node"]
-        is_plain = is_built_in and not step.guards and step.cost is None
+        is_plain = is_built_in and not step.constraints and step.cost is None
         channel = arguments.get("from", ""), arguments.get("to", "")
         if is_plain and step.action in ("timeout", "act"):
             slot = layout.slot[arguments["node"]]

@@ -32,11 +32,11 @@ from roamcheck.model.compiler.steps import (
 )
 from roamcheck.model.interface import (
     Disabled,
-    Guard,
     Property,
     PropertyKind,
     State,
     Step,
+    StepConstraint,
     StepKind,
     Value,
     fire,
@@ -99,7 +99,7 @@ class OneOutcomeFactory(StepFactory):
 
 
 class LiveCompiler(NetworkCompiler):
-    """Builds steps that call handlers as plain Python does: no guard, memo or set order."""
+    """Builds steps that call handlers as plain Python does: no purity guard, memo or set order."""
 
     # Its bits only tell fairness classes apart, and need nodes that can be compared.
     fault_types = tuple(kind for kind in FAULTS if kind is not TimerResets)
@@ -273,10 +273,10 @@ class NetworkExecutor(Executor):
 
     def successors(self, state: State, index: int) -> Iterator[State]:
         step = self.model.steps[index]
-        if step.guards:
+        if step.constraints:
             if self.is_held_back(step, state):
                 return
-            step = replace(step, guards=())
+            step = replace(step, constraints=())
         for _ in self.scripts.runs():
             self.layout.calls = []
             after = fire(self.model, step, state)
@@ -284,13 +284,16 @@ class NetworkExecutor(Executor):
                 yield after
 
     def is_held_back(self, step: Step, state: State) -> bool:
-        """Return whether a guard fails. Guards call handlers, so every choice has to be tried."""
+        """Return whether a constraint fails. It calls handlers, so every choice is tried."""
 
-        def fails(guard: Guard) -> bool:
-            values = tuple([state[slot] for slot in guard.predicate.reads])
-            return any(guard.predicate.check(values) for _ in self.scripts.runs())
+        def fails(constraint: StepConstraint) -> bool:
+            values = tuple([state[slot] for slot in constraint.predicate.reads])
+            return any(constraint.predicate.check(values) for _ in self.scripts.runs())
 
-        return any(guard.applies(state[guard.slot]) and fails(guard) for guard in step.guards)
+        return any(
+            constraint.applies(state[constraint.slot]) and fails(constraint)
+            for constraint in step.constraints
+        )
 
     def is_quiescent(self, state: State) -> bool:
         """Return whether no node can do anything. Any call of a class node counts as activity."""

@@ -289,15 +289,15 @@ class Comparison:
 
     def matches(self, member: Any, candidates: Iterable[Any]) -> Iterator[int]:
         for position, candidate in enumerate(candidates):
-            trial = Comparison(
+            attempt = Comparison(
                 self.ignore,
                 self.has_order,
                 has_sharing=False,
                 shapes=self.shapes,
                 are_alike=self.are_alike,
             )
-            trial.met = dict(self.met)  # a member may refer back to its owner
-            if trial.difference("", member, candidate) is None:
+            attempt.met = dict(self.met)  # a member may refer back to its owner
+            if attempt.difference("", member, candidate) is None:
                 yield position
 
 

@@ -24,7 +24,9 @@ from .lasso import Edge, FairRegion
 from .properties import UNREACHED, ExploredGraph, Path, ShortestPaths
 
 Transition: TypeAlias = tuple[int, int, int]  # source, step and target
-PRUNED = -1  # the target of a step that leaves the state constraint, or that a guard prunes
+PRUNED = (
+    -1
+)  # the target of a step that leaves the state constraint, or that a step constraint prunes
 
 
 @dataclass(slots=True)

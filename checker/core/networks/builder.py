@@ -66,7 +66,7 @@ from roamcheck.nodes.timing import NeedsPrecision
 from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
-from roamcheck.programs.checking.survey import survey
+from roamcheck.programs.checking.dry_run import dry_run
 
 from .unreached import SearchGaps, missed_lines
 from .warnings import as_caveat, network_warnings
@@ -157,7 +157,7 @@ class NetworkBuilder(ModelBuilder):
                     except RebuildModel as reason:
                         self.learn(reason)
                     except Exception:
-                        # A property may fail on a reading that will be a plain number next time.
+                        # A property may fail on a clock reading that will be a float next time.
                         if self.lowering is None or not self.lowering.nodes.precision.needed:
                             raise
                         self.learn(NeedsPrecision(self.lowering.nodes.precision.needed))
@@ -190,8 +190,8 @@ class NetworkBuilder(ModelBuilder):
     def raise_all_refusals(self) -> None:
         """If a program was refused, raise a ModelError that also lists its other obstacles."""
         guards: Any = self.class_nodes and self.class_nodes.guards
-        if guards and guards.needs_survey():
-            raise ModelError(survey(guards, lambda: self.build()[0], self.learn)) from None
+        if guards and guards.needs_dry_run():
+            raise ModelError(dry_run(guards, lambda: self.build()[0], self.learn)) from None
 
     def learn(self, reason: RebuildModel) -> None:
         """Replace the system by one whose model will not raise `reason` again.

@@ -191,7 +191,7 @@ class ReferenceSearch:
     def expand(self, i: int) -> None:
         """Fire every enabled step in state i, and record the edges.
 
-        An edge has the target PRUNED if a guard or the state constraint rejects its successor.
+        An edge has the target PRUNED if a step or state constraint rejects its successor.
         """
         steps, targets = [], []
         is_active = False  # whether a node's step leaves the state

@@ -24,7 +24,7 @@ from roamcheck.model.interface import (
     Slot,
     State,
     Step,
-    failed_guard,
+    failed_constraint,
     fire,
     footprint_in_state,
     step_input,
@@ -195,8 +195,8 @@ class Countdowns:
     def head(self, step: Step, queue: tuple[Any, ...]) -> list[int]:
         """Return the tag of the first item in the queue, or in its connection that `step` names."""
         number = dict(step.arguments).get("connection")
-        lanes = (each for each in queue if str(getattr(each, "number", "")) == number)
-        return tags_in(next(lanes, queue))[:1]
+        numbered = (each for each in queue if str(getattr(each, "number", "")) == number)
+        return tags_in(next(numbered, queue))[:1]
 
     def prepare_timeout(self, executed: ExecutedStep, state: list[Any]) -> int:
         """Return the tag of the timer that fires, and restore in `state` which ones are ready.
@@ -262,7 +262,7 @@ class Countdowns:
             state[slot] = tuple(each for each in state[slot] if each.latest == tag)
         state[slot] = recounted(state[slot], lambda _, __, t: (0, 0) if t == tag else (1, t))
         try:
-            return failed_guard(self.tick, state) is not None
+            return failed_constraint(self.tick, state) is not None
         except Exception:  # something happens that no search has seen yet, so it is enabled
             return True
 

@@ -1,4 +1,4 @@
-"""Track each message of a trace to its fate: delivered, lost, returned, dropped or in flight.
+"""Track each message of a trace to its *fate*: delivered, lost, returned, dropped or in flight.
 
 States do not identify individual messages, so the channels are compared before and after each step.
 Pages, diagrams and `--json` all use the result.

@@ -41,8 +41,8 @@ class StateSpace(ABC, Generic[S]):
         self.fairness = Fairness(model)
         # Caches `fairness_class`: (state, step index) → the obligation that the step discharges.
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
-        # The indices of the steps that have guards; only those can be pruned.
-        self.guarded = [index for index, step in enumerate(model.steps) if step.guards]
+        # The indices of the steps that have constraints; only those can be pruned.
+        self.constrained = [index for index, step in enumerate(model.steps) if step.constraints]
 
     @abstractmethod
     def state(self, node: S) -> State:
@@ -57,9 +57,9 @@ class StateSpace(ABC, Generic[S]):
         """Return the steps that can be taken, including those whose handler raises."""
 
     def pruned(self, node: S) -> Sequence[int]:
-        """Return the steps that a guard prunes. They cannot be taken, but count as enabled."""
+        """Return the steps that a constraint prunes. They cannot be taken, but count as enabled."""
         steps = []
-        for index in self.guarded:
+        for index in self.constrained:
             try:
                 if isinstance(fire(self.model, self.model.steps[index], self.state(node)), Pruned):
                     steps.append(index)
@@ -72,7 +72,7 @@ class StateSpace(ABC, Generic[S]):
     def pending(self, node: S) -> Iterator[int]:
         """Yield the steps that count as enabled for quiescence and fairness."""
         yield from self.enabled(node)
-        if self.guarded:
+        if self.constrained:
             yield from self.pruned(node)
 
     @abstractmethod

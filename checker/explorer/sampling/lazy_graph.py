@@ -44,7 +44,7 @@ class StateNode:
     is_budget_spent: bool
     # (step index, target) for each enabled step, in the model's order
     successors: list[tuple[int, StateNode]] | None = None
-    pruned: tuple[int, ...] = ()  # the steps that a guard prunes; set with `successors`
+    pruned: tuple[int, ...] = ()  # the steps that a constraint prunes; set with `successors`
     violations: dict[int, Violation] | None = None  # by property index
     measure_values: list[float] | None = None  # by measure index
 
@@ -106,11 +106,11 @@ class LazyGraph(StateSpace[StateNode]):
                 if not is_handler_failure(self.model, cause):
                     raise
                 raise HandlerRaised(self.rows.current_step, cause) from cause
-            # A row of None marks a step that is pruned by a guard, a condition on taking it.
+            # A row of None marks a step that is pruned by a constraint, a condition on taking it.
             node.successors = [
                 (step, self.node(row)) for step, row in transitions if row is not None
             ]
-            if self.guarded:  # some step of the model has a guard
+            if self.constrained:  # some step of the model has a constraint
                 node.pruned = tuple(step for step, row in transitions if row is None)
         return node.successors
 

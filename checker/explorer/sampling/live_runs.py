@@ -134,7 +134,7 @@ class LiveRuns:
             return False
         if self.is_wasteful():
             raise NeedsGraph
-        return sampler.guarded(self.judge, seed, weigh)
+        return sampler.catching(self.judge, seed, weigh)
 
     def count(self, length: int) -> None:
         self.sampler.count(length)

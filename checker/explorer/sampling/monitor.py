@@ -129,7 +129,8 @@ def final_cycle(graph: LazyGraph, node: StateNode) -> tuple[int, ...] | None:
         ]
     except HandlerRaised:
         return None  # a step that raises does not lead back
-    # A guard cut a fair step from the search. The real system could still take it and move on.
+    # A step constraint cut a fair step from the search. The real system could still take it and
+    # move on.
     if any(graph.model.steps[s].kind.is_fair for s in graph.pruned(node)):
         return None
     return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

@@ -249,10 +249,10 @@ class Sampler:
         Raises StopSampling or KeyboardInterrupt.
         """
         self.pause()
-        # `guarded` calls its first argument, and turns any error into StopSampling.
-        run = self.guarded(Run, self.graph, property_indices, initial)
-        while len(run.steps) < self.max_steps and (choices := self.guarded(run.choices)):
-            self.guarded(run.take, *choices[choose(choices)])
+        # `catching` calls its first argument, and turns any error into StopSampling.
+        run = self.catching(Run, self.graph, property_indices, initial)
+        while len(run.steps) < self.max_steps and (choices := self.catching(run.choices)):
+            self.catching(run.take, *choices[choose(choices)])
         return run
 
     def pause(self) -> None:
@@ -264,7 +264,7 @@ class Sampler:
         # Publishing reads the processor time, which can take longer than a run.
         if is_due or self._has_news:
             self._has_news = False
-            self.guarded(publish, self.model)
+            self.catching(publish, self.model)
         if not is_due:
             return
         if self.observe is not None:
@@ -280,7 +280,7 @@ class Sampler:
             )
         self._next_report = monotonic() + PROGRESS_INTERVAL
 
-    def guarded(self, function: Callable[..., T], *arguments: object) -> T:
+    def catching(self, function: Callable[..., T], *arguments: object) -> T:
         """Call into the model; an error must not reach Hypothesis, which would shrink it."""
         try:
             return function(*arguments)

@@ -16,7 +16,7 @@ from itertools import product
 from typing import Any, NamedTuple
 
 from roamcheck.model import interface as real
-from roamcheck.model.compiler.layout import SlotName
+from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
 from roamcheck.model.pubsub.overlay import Overlay
 from roamcheck.model.pubsub.world import World
 from roamcheck.spec import messages
@@ -133,9 +133,9 @@ class View:
                 numbers = [message.t for message in value if isinstance(message, Mig)]
                 found = [Fact("mig", i, len(numbers)), *(Fact("arrival", i, t) for t in numbers)]
             # These flag a failure that i has not noticed. They cancel i's own fact about the link.
-            case ("fallen", i, z) if value and i in brokers and z in brokers:
+            case (tag, i, z) if tag == HALF_OPEN and value and i in brokers and z in brokers:
                 found = [Fact("half_open", (i, z)), Fact("link", (i, z), -1)]
-            case ("fallen", i, self.subscriber) if value:
+            case (tag, i, self.subscriber) if tag == HALF_OPEN and value:
                 found = [Fact("deserted", i), Fact("attached", i, -1)]
             case ("back", i, z):
                 found = [Fact("returned", i, self.copies(z, value))]

@@ -60,9 +60,9 @@ def assumed(config: ScenarioConfig, has_random_losses: bool = False) -> Iterator
     if (overlay := config.scenario.overlay) is not None:
         # `misses` is the number of missed rounds that a broker tolerates.
         yield f"a broker tolerates {plural(overlay.misses, 'missed heartbeat')}"
-        for fate, count in (("lost", overlay.lost), ("late", overlay.late)):
+        for kind, count in (("lost", overlay.lost), ("late", overlay.late)):
             if count:
-                yield f"at most {plural(count, f'{fate} heartbeat')}"
+                yield f"at most {plural(count, f'{kind} heartbeat')}"
         # The fixed assumptions of the heartbeat model, by their names in the manual.
         yield f"heartbeats: flood, timeout{'' if config.protocol == OVERLAY else ', exchange'}"
 

@@ -16,7 +16,7 @@ from .tcp import Tcp
 from .time import Time
 from .timer_resets import TimerResets
 
-# Hooks run in this order: Tcp holds what Partitions blocks, and Time guards all earlier steps.
+# Hooks run in this order: Tcp holds what Partitions blocks, and Time watches all earlier steps.
 FAULTS: tuple[type[Fault], ...] = (
     Crashes,
     Partitions,

@@ -17,16 +17,16 @@ from typing import Any
 from roamcheck.model.compiler.channels import Arrival, Ended, Removal, Timed
 from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
 from roamcheck.model.compiler.execution import Outcome, StepExecution
-from roamcheck.model.compiler.layout import Channel, SlotName, has_tag
+from roamcheck.model.compiler.layout import HALF_OPEN, Channel, SlotName, has_tag
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import Action, BranchLimitExceeded, SlotValues, StepFactory
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
-    Guard,
     Model,
     Predicate,
     Step,
+    StepConstraint,
     StepContext,
     StepKind,
     Value,
@@ -165,15 +165,15 @@ class Time(Fault):
     def finish(self, execution: StepExecution) -> None:
         """Update each node's clocks, and discard the messages that a failed link has lost.
 
-        A slot named by a string is a node. ("fallen", u, v) is set while u has not noticed that its
-        link to v is down. Without a "back" queue, the messages on (u, v) cannot return to u.
+        A slot named by a string is a node. (HALF_OPEN, u, v) is set while u has not noticed that
+        its link to v is down. Without a "back" queue, the messages on (u, v) cannot return to u.
         """
         values = execution.values
         for name, value in [*values.items()]:
             if isinstance(name, str):
                 before = execution.source[name]
                 values[name] = self.with_timers(name, before, value, execution.events)
-            elif has_tag(name, "fallen") and value and ("back", *name[1:]) not in self.layout.slot:
+            elif has_tag(name, HALF_OPEN) and value and ("back", *name[1:]) not in self.layout.slot:
                 # Nothing can observe these messages, and a periodic sender would pile them up.
                 if values.get(name[1:]) or execution.appended.get(name[1:]):
                     self.layout.on_disturbed(LINK_DOWN, *name[1:])
@@ -184,9 +184,9 @@ class Time(Fault):
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return what `finish` needs to discard the messages of a link that has failed unnoticed.
 
-        A send reads the failure flag ("fallen"), and a link change reads the channel.
+        A send reads the failure flag (HALF_OPEN), and a link change reads the channel.
         """
-        return {"send": [("fallen", u, v)], "relink": [(u, v)]}.get(purpose, [])  # type: ignore[return-value]
+        return {"send": [(HALF_OPEN, u, v)], "relink": [(u, v)]}.get(purpose, [])  # type: ignore[return-value]
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:
         """Unwrap a message whose minimum latency has passed. At its maximum it is urgent."""
@@ -212,8 +212,10 @@ class Time(Fault):
             act=tick,
             footprint=Footprint(appends=slots),
             needs_effect=True,
-            # One guard per action that serves a timed slot (its `source`).
-            guards=tuple(deadline(action) for action in factory.actions if action.source in slots),
+            # One constraint per action that serves a timed slot (its `source`).
+            constraints=tuple(
+                deadline(action) for action in factory.actions if action.source in slots
+            ),
         )
 
 
@@ -222,8 +224,8 @@ def has_minimum_delay(layout: NetworkLayout, name: SlotName) -> bool:
     return (name in layout.channels or name in layout.further_lanes) and name[-2] != name[-1]
 
 
-def deadline(action: Action) -> Guard:
-    """Return the guard that stops time while the action is enabled for an overdue item."""
+def deadline(action: Action) -> StepConstraint:
+    """Return the constraint that stops time while the action is enabled for an overdue item."""
     # If the action dequeues from a channel (`takes`), `check` gets that channel as its last value.
     takes = action.footprint.takes
     reads = action.footprint.reads
@@ -240,7 +242,7 @@ def deadline(action: Action) -> Guard:
 
     predicate = Predicate(reads if takes is None else (*reads, takes), check)
     # The costly predicate matters only if the slot that the action serves has an overdue item.
-    return Guard(action.source, has_overdue_item, predicate)
+    return StepConstraint(action.source, has_overdue_item, predicate)
 
 
 def has_overdue_item(value: Any) -> bool:

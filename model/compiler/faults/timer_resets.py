@@ -72,12 +72,12 @@ class TimerResets(Fault):
     def is_idle(self, execution: StepExecution, node: str, timer: str) -> bool:
         """Return whether, before this step, a timer was disabled or would have changed nothing."""
         source = execution.source
-        trial = self.layout.begin_step(source)
+        scratch = self.layout.begin_step(source)
         # A timer that is named after a peer waits while messages are in flight between the two.
         # Those channels are available only if this step is itself a timeout of the node.
         reads_channels = execution.events[0][:2] == (node, "timeout") and timer != node
         channels = [end for end in ((node, timer), (timer, node)) if end in self.layout.slot]
-        if reads_channels and any(map(trial.has_traffic, channels)):
+        if reads_channels and any(map(scratch.has_traffic, channels)):
             return True
         # Fire the timer on a copy of the old state, and see whether any branch has an effect.
         try:
@@ -85,7 +85,7 @@ class TimerResets(Fault):
                 after.error is None
                 and all(adds_nothing(execution, *entry) for entry in after.appended.items())
                 and all(is_unchanged(value, after.values[name]) for name, value in source.items())
-                for after in trial.call_branching(node, "timeout", timer)
+                for after in scratch.call_branching(node, "timeout", timer)
             )
         except HandlerError:  # the timer's own step reports it
             return False

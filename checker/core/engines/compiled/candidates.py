@@ -56,8 +56,8 @@ class Candidates:
         self.start = np.empty(rows, np.uint32)
         self.size = np.zeros(rows, np.uint16)
         self.enabled_flags = np.zeros(rows, np.uint8)  # the union of its steps' flags
-        # The rows in which a guard pruned each step; the rows and indices of the candidates that
-        # leave the state constraint.
+        # The rows in which a step constraint pruned each step; the rows and indices of the
+        # candidates that leave the state constraint.
         self.pruned: dict[int, Integers] = {}
         self.outside: list[tuple[Integers, Integers]] = []
 

@@ -11,7 +11,7 @@ from weakref import proxy
 
 import numpy as np
 
-from roamcheck.checker.core.engines.memoized.partial_order.trial import is_reducible
+from roamcheck.checker.core.engines.memoized.partial_order.attempt import is_reducible
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.support.interrupts import defer_interrupts
@@ -97,16 +97,16 @@ def explore(
                     should_try_reduction = bool(search.frontier)
                 if should_try_reduction:
                     # A throwaway search for the sample. Its memo tables are passed on.
-                    trial = CompiledSearch(
+                    attempt = CompiledSearch(
                         safety_model,
                         workers=options.workers,
                         fingerprint_bits=options.fingerprint_bits,
                         reduce=True,
                         previous=search,
                     )
-                    if is_reduction_worthwhile(trial):
+                    if is_reduction_worthwhile(attempt):
                         record_violations(search, model)
-                        search = new_search(reduce=True, previous=trial)
+                        search = new_search(reduce=True, previous=attempt)
                 run_to_completion(search, observe)
                 is_exhausted = True
             cycles = check_cycles(search, model, is_exhausted)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import numpy as np
 
-from roamcheck.model.interface import Guard, Model, Slot, Value
+from roamcheck.model.interface import Model, Slot, StepConstraint, Value
 from roamcheck.native import extension as kernels
 
 from .arrays import I64, U8, U16, U32, Integers, StateVectors
@@ -25,7 +25,7 @@ from .state_graph import StateGraph
 from .storage.memory import MemoryManager
 from .storage.store import Chunk
 from .tables.model_tables import Tables
-from .tables.step_tables import GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES
+from .tables.step_tables import CONSTRAINT_PASSES, CONSTRAINT_PRUNES, CONSTRAINT_RAISES
 from .tables.value_table import Memos
 from .workers import MIN_PARALLEL_CHEAP_ROWS, MIN_PARALLEL_ROWS
 
@@ -96,8 +96,8 @@ class BatchExpander(StateGraph):
         self.tally = aligned_zeros((len(tasks), cache_lines * CACHE_LINE_WORDS), np.int64)
         # By task: its recent and its missing lookups of safety predicates.
         self.check_caches = [LookupCache(len(self.tables.checks.slots.items)) for _ in tasks]
-        self.guards = GuardTables(self.tables)
-        # By guarded step: the rows of the last batch in which it was pruned.
+        self.constraints = StepConstraintTables(self.tables)
+        # By constrained step: the rows of the last batch in which it was pruned.
         self.pruned: dict[int, Integers] = {}
 
     def expand(self, batch: Chunk, full: U8, only_step: U16 = NO_STEPS) -> I64:
@@ -119,7 +119,7 @@ class BatchExpander(StateGraph):
             candidates = self.reserve_candidates(rows, len(ranges), 2 * candidates.per_row)
         candidates.pruned = dict(self.pruned)
         candidates.outside = []
-        # A step that a guard prunes has no successor, but still counts as enabled.
+        # A step that a constraint prunes has no successor, but still counts as enabled.
         for step, pruned_rows in self.pruned.items():
             candidates.enabled_flags[pruned_rows] |= self.tables.flags[step]
         if failures:  # count the transitions before the failed step; the search ends there
@@ -146,8 +146,8 @@ class BatchExpander(StateGraph):
         Transitions are counted in `tally`. A step that raises is added to `failures`, as
         row * steps + step.
 
-        `vectors` is the batch's rows with their guard outcomes, and `ranges` the rows of each task.
-        Rows marked in `full` are not reduced. If `only_step` is not empty, row r fires
+        `vectors` is the batch's rows with their constraint outcomes, and `ranges` the rows of each
+        task. Rows marked in `full` are not reduced. If `only_step` is not empty, row r fires
         only_step[r].
         """
         candidates = self.candidates
@@ -219,19 +219,19 @@ class BatchExpander(StateGraph):
         return True
 
     def apply_guards(self, rows: StateVectors, is_replay: bool) -> StateVectors:
-        """Update `pruned`, and return the rows with a column of outcomes for each guarded step.
+        """Update `pruned`, and return the rows with a column of outcomes for each constrained step.
 
-        `is_replay`: only recorded steps will be fired, whose guards are known to pass.
+        `is_replay`: only recorded steps will be fired, whose constraints are known to pass.
         """
-        steps = self.tables.guarded_steps
+        steps = self.tables.constrained_steps
         if not steps:
             return rows
         vectors = np.empty((len(rows), rows.shape[1] + len(steps)), rows.dtype)
         slots, outcomes = np.hsplit(vectors, [rows.shape[1]])
         slots[:] = rows
-        outcomes[:] = GUARD_PASSES if is_replay else self.guards.outcomes(rows)
+        outcomes[:] = CONSTRAINT_PASSES if is_replay else self.constraints.outcomes(rows)
         for step, column in zip(steps, outcomes.T, strict=True):
-            self.pruned[step] = np.flatnonzero(column == GUARD_PRUNES)
+            self.pruned[step] = np.flatnonzero(column == CONSTRAINT_PRUNES)
         return vectors
 
     def resolve_misses(self, batch: Chunk, misses: list[list[int]], resolved: set[int]) -> None:
@@ -276,44 +276,47 @@ class BatchExpander(StateGraph):
         return self.candidates
 
 
-class GuardTables:
-    """Evaluates `Step.guards` on batches of states, memoized.
+class StepConstraintTables:
+    """Evaluates `Step.constraints` on batches of states, memoized.
 
     The expansion kernel tests one column of a row before it fires a step, normally the budget. A
-    step with guards gets an extra column after the slots, which holds the outcome of those guards.
+    step with constraints gets an extra column after the slots, which holds their outcome.
     """
 
     def __init__(self, tables: Tables) -> None:
         self.tables = tables
-        # By guarded step: the two tests of each guard, which prunes if both are true.
+        # By constrained step: the two tests of each constraint, which prunes if both are true.
         self.tests = [
-            [self._tests(index, guard) for guard in tables.model.steps[index].guards]
-            for index in tables.guarded_steps
+            [self._tests(index, constraint) for constraint in tables.model.steps[index].constraints]
+            for index in tables.constrained_steps
         ]
 
     def outcomes(self, rows: StateVectors) -> U8:
-        """Return a GUARD_* code for each state and guarded step.
+        """Return a CONSTRAINT_* code for each state and constrained step.
 
-        As in `fire`, a guard is evaluated only where all earlier ones pass.
+        As in `fire`, a constraint is evaluated only where all earlier ones pass.
         """
-        outcomes = np.full((len(self.tests), len(rows)), GUARD_PASSES, np.uint8)
+        outcomes = np.full((len(self.tests), len(rows)), CONSTRAINT_PASSES, np.uint8)
         for outcome, tests in zip(outcomes, self.tests, strict=True):
             for applies, fails in tests:
-                codes = applies(rows, outcome == GUARD_PASSES)
+                codes = applies(rows, outcome == CONSTRAINT_PASSES)
                 if codes.any():
-                    applies_here = codes == GUARD_PRUNES  # the code of a test that is true
-                    # Prune where the guard applies and fails, and pass on either test's exception.
-                    outcome |= (codes & GUARD_RAISES) | fails(rows, applies_here)
+                    applies_here = codes == CONSTRAINT_PRUNES  # the code of a test that is true
+                    # Prune where the constraint applies and fails, and pass on either test's
+                    # exception.
+                    outcome |= (codes & CONSTRAINT_RAISES) | fails(rows, applies_here)
         return outcomes.T
 
-    def _tests(self, step: int, guard: Guard) -> tuple[BatchFunction, BatchFunction]:
-        """Return memoized tests of whether the guard applies, and whether its predicate fails."""
+    def _tests(self, step: int, constraint: StepConstraint) -> tuple[BatchFunction, BatchFunction]:
+        """Return memoized tests of whether the constraint applies, and whether it fails."""
         return (
-            self._memoize(step, (guard.slot,), lambda values: guard.applies(values[0])),
-            self._memoize(step, guard.predicate.reads, guard.predicate.fails),
+            self._memoize(step, (constraint.slot,), lambda values: constraint.applies(values[0])),
+            self._memoize(step, constraint.predicate.reads, constraint.predicate.fails),
         )
 
     def _memoize(
         self, step: int, reads: tuple[Slot, ...], test: Callable[[tuple[Value, ...]], bool]
     ) -> BatchFunction:
-        return BatchFunction(self.tables.values, reads, partial(self.tables.run_guard, step, test))
+        return BatchFunction(
+            self.tables.values, reads, partial(self.tables.run_constraint, step, test)
+        )

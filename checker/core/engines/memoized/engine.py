@@ -172,7 +172,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         is_active = False  # whether a node's step leaves the state
         for step, after in self.transitions(self.states[i], self.quiescent[i] > 0):
             target: int | None
-            # A guard has pruned the step.
+            # A step constraint has pruned the step.
             if after is None:
                 target = PRUNED
             else:

@@ -27,12 +27,12 @@ from roamcheck.model.effects import Effect, Effects, StepGroup, step_groups
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
-    Guard,
     Model,
     Slot,
     SlotItem,
     State,
     Step,
+    StepConstraint,
     Value,
 )
 from roamcheck.nodes.values.identity import ExactTuple, identity
@@ -65,8 +65,8 @@ class Precondition(NamedTuple):
     """A step's conditions on slots outside its footprint."""
 
     may_be_busy: frozenset[Slot | None] | None  # if set, all other slots must be idle
-    # Each guard, whether it applies by value id, and its predicate.
-    guards: tuple[tuple[Guard, dict[int, bool], MemoizedFunction], ...]
+    # Each of the step's constraints, whether it applies by value id, and its predicate.
+    guards: tuple[tuple[StepConstraint, dict[int, bool], MemoizedFunction], ...]
 
 
 # The records of the inner loop are plain tuples, which Python unpacks fastest.
@@ -75,7 +75,7 @@ class Precondition(NamedTuple):
 Reaction = tuple[int, tuple[tuple[Slot, int], ...], tuple[tuple[Slot, ValueCache[int]], ...]]
 Reactions = dict[Hashable, tuple[Reaction, ...]]  # by the values read; empty if disabled
 # Placeholders for the table of a case.
-NEVER_ENABLED: Reactions = {}  # but its guards are still checked
+NEVER_ENABLED: Reactions = {}  # but its constraints are still checked
 BY_CHANNEL: Reactions = {}  # it depends on a channel that is not the trigger
 NO_REACTION = Disabled("the action has this outcome")
 
@@ -145,11 +145,11 @@ def table_key(group: StepGroup, footprint: Footprint, message: str) -> Hashable:
 
 def make_precondition(step: Step) -> Precondition | None:
     """Return the step's precondition with empty caches, or None if it has none."""
-    if not step.only_when_quiescent and not step.guards:
+    if not step.only_when_quiescent and not step.constraints:
         return None
     return Precondition(
         frozenset({step.serves}) if step.only_when_quiescent else None,
-        tuple((g, {}, memoize(g.predicate.reads, g.predicate.check)) for g in step.guards),
+        tuple((g, {}, memoize(g.predicate.reads, g.predicate.check)) for g in step.constraints),
     )
 
 
@@ -259,7 +259,7 @@ class MemoTables:
     def transitions(
         self, row: Row, quiescent: bool, cases: Iterable[Case] | None = None
     ) -> Iterator[tuple[int, Row | None]]:
-        """Yield the index and successor of each enabled step; None if a guard prunes the step.
+        """Yield the index and successor of each enabled step; None if a constraint prunes the step.
 
         A step's exception propagates, with the step's index in `current_step`. This is the
         engine's innermost loop, so it avoids calls. `cases` restricts it to some of `cases_in`.
@@ -278,7 +278,7 @@ class MemoTables:
                         allowed = precondition.may_be_busy
                         if not (allowed is None or quiescent or self.busy_slots(row) <= allowed):
                             continue
-                        # A violated guard cuts off every outcome of the action.
+                        # A violated constraint cuts off every outcome of the action.
                         if precondition.guards and self.is_pruned(precondition, row):
                             yield from ((action.first + k, None) for k in range(action.group.size))
                             continue
@@ -287,8 +287,8 @@ class MemoTables:
                         if (value := remaining[row[slot]]) is None:
                             continue
                         source = (*row[:slot], value, *row[slot + 1 :])
-                    # Two placeholder tables: the case exists only for its guards, or it depends on
-                    # a channel other than the trigger and is completed here.
+                    # Two placeholder tables: the case exists only for its constraints, or it
+                    # depends on a channel other than the trigger and is completed here.
                     if table is NEVER_ENABLED:
                         continue
                     if table is BY_CHANNEL:
@@ -312,13 +312,14 @@ class MemoTables:
                 raise
 
     def is_pruned(self, precondition: Precondition, row: Row) -> bool:
-        """Return whether one of a step's guards applies to the state and is violated."""
-        # A guard is a predicate that must hold before the step. `applies` caches, by the value id
-        # of the guard's slot, whether it is checked. The predicate returns a violation or None.
-        for guard, applies, predicate in precondition.guards:
-            value = row[guard.slot]
+        """Return whether one of a step's constraints applies to the state and is violated."""
+        # A constraint is a predicate that must hold before the step. `applies` caches, by the value
+        # id of the constraint's slot, whether it is checked. The predicate returns a violation or
+        # None.
+        for constraint, applies, predicate in precondition.guards:
+            value = row[constraint.slot]
             if value not in applies:
-                applies[value] = guard.applies(self.values[value])
+                applies[value] = constraint.applies(self.values[value])
             if applies[value] and self.call(predicate, row) is not None:
                 return True
         return False
@@ -338,9 +339,9 @@ class MemoTables:
                 case = action, True, Footprint(), partial(reraise, error), {}, None, 0
             if case is not None:
                 cases.append(case)
-            # A guard (a condition on the source state) prunes even a disabled step, so the action
-            # keeps a case that never fires.
-            elif action.step.guards:
+            # A constraint (a condition on the source state) prunes even a disabled step, so the
+            # action keeps a case that never fires.
+            elif action.step.constraints:
                 # The key function `len` is a filler, and is never called.
                 cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))
         return tuple(cases)

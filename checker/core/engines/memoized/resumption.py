@@ -31,10 +31,10 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     if not isinstance(failed.cause, BranchLimitExceeded) or model.hints.learned is None:
         return
     model.hints.learned[MemoizedSearch] = search
-    # A violated guard (a condition on a step's source state) records a pruned edge for each outcome
-    # of a handler. The rebuilt model has more outcomes, so the stored edges would be incomplete,
-    # and the search must start afresh.
-    if search.keeps_edges and any(step.guards for step in model.steps):
+    # A violated constraint (a condition on a step's source state) records a pruned edge for each
+    # outcome of a handler. The rebuilt model has more outcomes, so the stored edges would be
+    # incomplete, and the search must start afresh.
+    if search.keeps_edges and any(step.constraints for step in model.steps):
         search.failed_state = None
     if (i := search.failed_state) is None:
         return

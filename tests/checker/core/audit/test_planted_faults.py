@@ -211,7 +211,7 @@ def p_is_first(n):
 
 
 def pool_misses_a_later_dict_order(patch):
-    patch.setattr(views.Lookalikes, "add", lambda *_: None)
+    patch.setattr(views.VariantPool, "add", lambda *_: None)
     return told(Reordered(), "x", always=[p_is_first])
 
 

@@ -11,7 +11,7 @@ from roamcheck.checker.core import check as pipeline
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.engines import auto, handover
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
 from roamcheck.checker.core.liveness.properties import Refutation
 from roamcheck.checker.core.networks.builder import NetworkBuilder
@@ -128,7 +128,7 @@ def engine(request, monkeypatch):
 
 
 @pytest.fixture(autouse=True)
-def early_trial(monkeypatch):
+def early_attempt(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 1_000)
 
 
@@ -293,7 +293,7 @@ def test_trace_of_an_unfinished_reduced_search_is_kept(monkeypatch):
     def has_work(w0, w1):
         return w0.jobs > 0 or w1.jobs == 0
 
-    monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 75)
+    monkeypatch.setattr(attempt, "MAX_REDUCED_STATES", 75)
     monkeypatch.setattr(auto, "hand_over_if_wide", interrupt)
     nodes = {f"w{i}": Worker() for i in range(8)}
     result = check(Network(nodes, always=[has_work]))

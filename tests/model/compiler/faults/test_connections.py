@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import ALL, Close, Crash, ModelError, Network, Node, Open, Send, check, search
 from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search.reference import explore
 from roamcheck.model.compiler.faults.connections import LANES
@@ -74,8 +74,8 @@ def test_dials_cross_in_timed_mode(is_fixed, status):
 @pytest.mark.integration
 def test_reduction_keeps_the_crossing(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
-    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
-    monkeypatch.setattr(trial, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
+    monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)
+    monkeypatch.setattr(attempt, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
     broken, fixed = (
         check(replace(crossing(is_fixed), eventually_always=(), when_quiescent=[connected]))
         for is_fixed in (False, True)

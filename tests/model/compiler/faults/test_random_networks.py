@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import ALL, check
 from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
 from support.oracle.generator import (
@@ -85,8 +85,8 @@ def test_parallel_connections_agree_with_the_oracle(first, options):
 @pytest.mark.integration
 def test_reduction_keeps_the_safety_verdicts(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
-    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
-    monkeypatch.setattr(trial, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
+    monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)
+    monkeypatch.setattr(attempt, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
     reducible = {"latency": None, "capacity": ALL, "at_last": (), "leads_to": (), "rests": False}
     reduced = 0
     for seed in range(100):

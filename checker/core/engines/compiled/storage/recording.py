@@ -53,7 +53,8 @@ class RecordedGraph:
     def add_edges(self, count: int, candidates: Candidates, target: I32, step: U16) -> None:
         """Add the transitions of the next `count` states. A target of -1 is outside the graph.
 
-        A step that lacks its required effect gets no edge, and one that a guard prunes leads to -1.
+        A step that lacks its required effect gets no edge, and one that a step constraint prunes
+        leads to -1.
 
         `target` and `step` list the transitions in order of their source state.
         """

@@ -30,7 +30,8 @@ from .column import Column
 from .reaction_table import InternedReactions
 from .value_table import Memos, Row
 
-GUARD_PASSES, GUARD_PRUNES, GUARD_RAISES = 0, 1, 2  # outcomes of `Step.guards`, as bit flags
+# The outcomes of `Step.constraints`, as bit flags.
+CONSTRAINT_PASSES, CONSTRAINT_PRUNES, CONSTRAINT_RAISES = 0, 1, 2
 
 
 class CaseGroup(NamedTuple):
@@ -106,10 +107,10 @@ class StepTables(InternedReactions):
         gates = {(i >> 6, slot) for slots in columns for i, slot in enumerate(slots) if slot >= 0}
         self.gate_slots = Column(np.uint32, 2)
         self.gate_slots.extend(sorted(gates))
-        # The outcome of a step's guards is passed in an extra column, after the state's slots.
-        self.guarded_steps = [index for index, step in enumerate(steps) if step.guards]
-        for column, index in enumerate(self.guarded_steps, start=len(self.model.layout.slots)):
-            self._add_guard_column(index, column)
+        # The outcome of a step's constraints is passed in an extra column, after the state's slots.
+        self.constrained_steps = [index for index, step in enumerate(steps) if step.constraints]
+        for column, index in enumerate(self.constrained_steps, start=len(self.model.layout.slots)):
+            self._add_constraint_column(index, column)
 
     def widen(self, model: Model) -> None:
         """Switch to a model that differs only in having more steps per action.
@@ -203,28 +204,32 @@ class StepTables(InternedReactions):
             code = self._failed(index, cause)
         return self.lookup.put(self.guard_node.items[index], budget, code)
 
-    def _add_guard_column(self, index: int, column: int) -> None:
-        """Make the kernel test the GUARD_* code in `column` before it fires step `index`.
+    def _add_constraint_column(self, index: int, column: int) -> None:
+        """Make the kernel test the CONSTRAINT_* code in `column` before it fires step `index`.
 
         `column` is an extra column after a state's slots. It takes the place of the budget test.
         """
         step = self.model.steps[index]
-        assert step.cost is None, "a step with guards cannot have a cost"
-        assert not step.only_when_quiescent, "a step with guards cannot wait for quiescence"
+        assert step.cost is None, "a step with constraints cannot have a cost"
+        assert not step.only_when_quiescent, "a constrained step cannot wait for quiescence"
         self.guard[index] = column
-        for outcome, result in (GUARD_PASSES, 0), (GUARD_PRUNES, DISABLED), (GUARD_RAISES, FAILED):
+        for outcome, result in (
+            (CONSTRAINT_PASSES, 0),
+            (CONSTRAINT_PRUNES, DISABLED),
+            (CONSTRAINT_RAISES, FAILED),
+        ):
             self.lookup.put(self.guard_node[index], outcome, result)
 
-    def run_guard(
+    def run_constraint(
         self, index: int, prunes: Callable[[tuple[Value, ...]], bool], values: tuple[Value, ...]
     ) -> int:
-        """Return the GUARD_* code of `prunes(values)`, which is part of a guard of step `index`."""
-        with self.lock:  # a guard may run a handler
+        """Return the CONSTRAINT_* code of `prunes(values)`, a test of a constraint of the step."""
+        with self.lock:  # a constraint may run a handler
             try:
-                return GUARD_PRUNES if prunes(values) else GUARD_PASSES
+                return CONSTRAINT_PRUNES if prunes(values) else CONSTRAINT_PASSES
             except Exception as cause:
                 self._failed(index, cause)
-                return GUARD_RAISES
+                return CONSTRAINT_RAISES
 
     # ---- cases -----------------------------------------------------------------------------------
 

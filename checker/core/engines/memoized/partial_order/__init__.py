@@ -33,5 +33,6 @@ hence the record holds in the whole state space, and the argument applies to eac
 For a path to a quiescent state the second case is impossible, since T's node step would still
 change that state. All quiescent states are therefore found, at their true depth.
 
-The argument does not cover liveness, state constraints or step guards; see `trial.is_reducible`.
+The argument does not cover liveness, state constraints or step constraints; see
+`attempt.is_reducible`.
 """

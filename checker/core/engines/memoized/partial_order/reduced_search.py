@@ -91,7 +91,7 @@ class ReducedSearch(ReferenceSearch):
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
         """Return the result. It is incomplete if the record of dependencies has grown."""
-        record_failure(self.model, failed)  # the trial may discard this result
+        record_failure(self.model, failed)  # the attempt may discard this result
         complete = complete and self.sets.version == self.initial_version
         return replace(
             super().result(complete, interrupted, failed),

@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import Network, check
 from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.memoized.partial_order import trial
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 
 PEERS = {"a": "b", "b": "a", "c": "d", "d": "c"}
 
@@ -48,7 +48,7 @@ def two_pairs(seed):
 @pytest.mark.integration
 def test_reduction_keeps_quiescent_states_and_never_calls_a_longer_trace_shortest(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 10)
-    monkeypatch.setattr(trial, "estimate_gain", lambda *_: 100)
+    monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)
     pruned = 0
     for seed in range(10):
         full, reduced = (check(two_pairs(seed), reduce=reduce) for reduce in (False, True))

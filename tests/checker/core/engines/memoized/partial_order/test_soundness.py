@@ -6,8 +6,8 @@ import pytest
 
 from roamcheck import ALL, LATER, Crash, Network, Node, Tell
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.engines.memoized.partial_order import reduced_search as search
-from roamcheck.checker.core.engines.memoized.partial_order import trial
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.verdicts.verdict import path_of
 from roamcheck.model.interface import PropertyKind
@@ -32,14 +32,14 @@ def compare(network, max_states=2_000):
     """Return the reduced and the unreduced result, which must agree; None for a large network."""
 
     def explore(model):
-        assert trial.is_reducible(model)
+        assert attempt.is_reducible(model)
         unreduced = MemoizedSearch(model, max_states, None, False).explore(None)
         if unreduced.failed and isinstance(unreduced.failed.cause, RebuildModel):
             raise unreduced.failed.cause
         if not unreduced.complete and not unreduced.failed:
             return None
         tables = MemoizedSearch(model, None, None, False)
-        reduced = search.search_to_fixed_point(tables, trial.stubborn_sets(tables), 10**6)
+        reduced = search.search_to_fixed_point(tables, attempt.stubborn_sets(tables), 10**6)
         assert preserved(model, reduced) == preserved(model, unreduced)
         return reduced, unreduced
 

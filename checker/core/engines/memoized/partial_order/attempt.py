@@ -1,6 +1,6 @@
 """Decide, in a paused search, whether partial-order reduction pays; if so, finish with it.
 
-Each stage costs more than the one before and can end the trial: stubborn sets of a few known
+Each stage costs more than the one before and can end the attempt: stubborn sets of a few known
 states, a reduced search to the depth reached so far, and a complete one. All limits count states,
 so the decision is the same on every machine.
 
@@ -47,13 +47,13 @@ def is_reducible(model: Model) -> bool:
     Under a state constraint, a skipped order could be the only one that stays inside it. Guards
     read slots outside the footprints, from which independence is derived.
     """
-    if model.constraints or any(step.guards for step in model.steps):
+    if model.constraints or any(step.constraints for step in model.steps):
         return False
     # The reduction does not preserve a network's liveness properties.
     return model.is_scenario or not any(p.kind in LIVENESS_KINDS for p in model.properties)
 
 
-class ReductionTrial:
+class ReductionAttempt:
     """Tries partial-order reduction when the unreduced search `full` pauses at a milestone.
 
     A milestone is a number of states. If the reduction does not pay, the callback `fallback` takes
@@ -171,7 +171,7 @@ def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
 
 def estimate_gain(full: MemoizedSearch, sets: StubbornSets) -> float:
     """Return the factor by which the reduction shrinks the levels that `full` has completed."""
-    # Skip the trial search if a cheap sample shows little reduction. A factor of 1 is no gain.
+    # Skip the reduced search if a cheap sample shows little reduction. A factor of 1 is no gain.
     if not prunes_sample(full, sets):
         return 1
     # `levels` holds the first state of each depth. The reduced search stops as soon as it is too

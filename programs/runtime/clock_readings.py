@@ -109,7 +109,7 @@ class StandIn(type):
         return type.__getattribute__(cls, name)
 
 
-class Reading(metaclass=StandIn):
+class ClockReading(metaclass=StandIn):
     """A number of which the state has only a part."""
 
     __slots__ = ("clock",)
@@ -169,29 +169,29 @@ class Reading(metaclass=StandIn):
         number = self.revealed()
         return type(number), (number,)
 
-    def __copy__(self) -> Reading:
+    def __copy__(self) -> ClockReading:
         return self
 
-    def __deepcopy__(self, memo: object) -> Reading:
+    def __deepcopy__(self, memo: object) -> ClockReading:
         return self
 
 
 def revealed(value: Any) -> Any:
-    return value.revealed() if issubclass(type(value), Reading) else value
+    return value.revealed() if issubclass(type(value), ClockReading) else value
 
 
 def add_operators() -> None:
-    """Give `Reading` the operators of a number. Subclasses replace those that reveal less."""
+    """Give `ClockReading` the operators of a number. Subclasses replace those that reveal less."""
 
     def add(name: str, function: Callable[..., Any]) -> None:
-        setattr(Reading, f"__{name}__", lambda *operands: function(*map(revealed, operands)))
+        setattr(ClockReading, f"__{name}__", lambda *operands: function(*map(revealed, operands)))
 
     def add_binary(name: str, function: Callable[[Any, Any], Any]) -> None:
         add(name, function)
         add(f"r{name}", lambda right, left: function(left, right))
 
     def add_comparison(name: str, comparison: Comparison) -> None:
-        setattr(Reading, f"__{name}__", lambda self, other: self.compare(other, comparison))
+        setattr(ClockReading, f"__{name}__", lambda self, other: self.compare(other, comparison))
 
     for unary in (float, int, round, abs, operator.neg, operator.pos):
         add(unary.__name__, unary)
@@ -208,7 +208,7 @@ def add_operators() -> None:
 add_operators()
 
 
-class Instant(Reading):
+class Instant(ClockReading):
     """A point in time. `unit` is the number of nanoseconds in 1 of the program's arithmetic.
 
     One that was computed from a forgotten reading is only known to lie before `bound`.
@@ -273,7 +273,7 @@ class Instant(Reading):
                 self.order_against(other)
             return comparison(self.value, other.value)
         if not is_number(other):
-            is_reading = issubclass(type(other), Reading)
+            is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
         # Programs begin with `last = 0` or `deadline = inf`.
         is_near = EARLIEST <= other * self.unit <= LATEST
@@ -336,7 +336,7 @@ class Instant(Reading):
         return Instant(self.clock, -(-self.exact() // SECOND) * SECOND, SECOND)
 
 
-class Elapsed(Reading):
+class Elapsed(ClockReading):
     """A linear function of the age of a forgotten reading, such as `now - last_seen`.
 
     The state only has on which side of `bound` it lies. Each further `rate` nanoseconds of memory
@@ -363,7 +363,7 @@ class Elapsed(Reading):
 
     def compare(self, other: Any, comparison: Comparison) -> Any:
         if not is_number(other):
-            is_reading = issubclass(type(other), Reading)
+            is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
         if math.isfinite(other) and (missing := (other - self.bound) * self.rate) > 0:
             self.clock.need_memory(missing)

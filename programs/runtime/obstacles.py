@@ -55,7 +55,7 @@ STUB_ADVICE = (
 
 
 class Obstacle(NamedTuple):
-    """One reason for a refusal. It may have a remedy: a stub in a class, or a `harmless` name."""
+    """One reason for a refusal. It may have a fix: a stub in a class, or a `harmless` name."""
 
     text: str
     class_name: str = ""

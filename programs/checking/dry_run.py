@@ -18,12 +18,12 @@ MAX_STATES = 3_000
 MAX_REBUILDS = 20
 
 
-def survey(
+def dry_run(
     guards: ProgramGuards, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
 ) -> str:
     """Return the text of all refusals that a short search meets."""
     last_run = guards.runs + MAX_RUNS
-    guards.apply_remedies()
+    guards.apply_fixes()
     for _ in range(MAX_REBUILDS):
         try:
             if (model := attempt(guards, build)) is not None:
@@ -33,7 +33,7 @@ def survey(
             break
         except RebuildModel as reason:
             learn(reason)
-    return guards.end_survey()
+    return guards.end_dry_run()
 
 
 def reachable_states(model: Model, guards: ProgramGuards) -> Iterator[State]:
@@ -54,12 +54,12 @@ def reachable_states(model: Model, guards: ProgramGuards) -> Iterator[State]:
 
 
 def attempt(guards: ProgramGuards, function: Callable[..., T], *arguments: object) -> T | None:
-    """Return the function's result, or None if it fails in spite of all known remedies."""
+    """Return the function's result, or None if it fails in spite of all known fixes."""
     while True:
         try:
             return function(*arguments)
         except (RebuildModel, MemoryError):
             raise
         except Exception:
-            if not guards.apply_remedies():
+            if not guards.apply_fixes():
                 return None

@@ -7,8 +7,8 @@ import pytest
 
 from roamcheck import Network, check, load
 from roamcheck.checker.core.engines import auto, handover
+from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.engines.memoized.partial_order import reduced_search as search
-from roamcheck.checker.core.engines.memoized.partial_order import trial
 from roamcheck.checker.core.search import reference
 
 ROOT = Path(__file__).parents[6]
@@ -42,9 +42,9 @@ def running(e):
 
 
 @pytest.fixture
-def early_trial(monkeypatch):
+def early_attempt(monkeypatch):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 100)
-    monkeypatch.setattr(trial, "SHORTENING_INTERVAL", 50)
+    monkeypatch.setattr(attempt, "SHORTENING_INTERVAL", 50)
 
 
 @pytest.mark.parametrize("invariant", ["single", "pair"])
@@ -56,12 +56,12 @@ def test_ring_election_needs_one_execution_and_no_kernels(invariant):
 
 
 def test_paxos_is_rejected_without_a_reduced_search(monkeypatch):
-    monkeypatch.delattr(trial, "search_to_fixed_point")
+    monkeypatch.delattr(attempt, "search_to_fixed_point")
     stats = check(ROOT / "examples/paxos.py").stats
     assert (stats.states, stats.reductions) == (16_668, ())
 
 
-@pytest.mark.usefixtures("early_trial")
+@pytest.mark.usefixtures("early_attempt")
 class TestSmallThreshold:
     def test_unread_fields_are_invisible_to_a_pair_invariant(self):
         def same_ending(p: Counter, q: Counter):
@@ -83,7 +83,7 @@ class TestSmallThreshold:
         assert (len(result["running"].trace.steps), result["running"].shortest) == (5, True)
 
     def test_unshortened_counterexample_is_marked(self, monkeypatch):
-        monkeypatch.setattr(trial, "MAX_SHORTENING_STATES", 0)
+        monkeypatch.setattr(attempt, "MAX_SHORTENING_STATES", 0)
         result = check(counters(always=[running]))["running"]
         assert (result.status, result.shortest) == ("violated", False)
 
@@ -111,13 +111,13 @@ class TestSmallThreshold:
     def test_long_reduced_search_goes_on_only_if_the_unreduced_one_is_too_large(
         self, monkeypatch, is_compiled, max_states, states, reductions
     ):
-        monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
+        monkeypatch.setattr(attempt, "MAX_REDUCED_STATES", 10)
         monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 0 if is_compiled else 10**18)
         stats = check(counters(), max_states=max_states).stats
         assert (stats.complete, stats.states, stats.reductions) == (True, states, reductions)
 
     def test_postponed_reduction_survives_a_rebuild_and_keeps_traces(self, monkeypatch):
-        monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
+        monkeypatch.setattr(attempt, "MAX_REDUCED_STATES", 10)
         result = check(counters("branch", always=[running]), max_states=1_000)
         assert (result.stats.complete, result.stats.states) == (True, 28)
         assert (result["running"].trace.length, result["running"].shortest) == (5, True)
@@ -128,7 +128,7 @@ class TestSmallThreshold:
         assert (stats.complete, stats.reductions, stats.notes) == (True, REDUCED, ())
 
     def test_kernels_search_without_reduction_and_say_so(self, monkeypatch):
-        monkeypatch.setattr(trial, "MAX_REDUCED_STATES", 10)
+        monkeypatch.setattr(attempt, "MAX_REDUCED_STATES", 10)
         stats = check(counters(), max_memory=1 << 32).stats
         assert (stats.states, stats.reductions) == (6**5, ())
         assert "reduction was not applied: with --max-memory" in stats.summary()[-1]

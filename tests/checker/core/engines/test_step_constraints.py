@@ -1,4 +1,4 @@
-"""A step that a guard prunes has no successor, but counts as enabled."""
+"""A step that a constraint prunes has no successor, but counts as enabled."""
 
 from dataclasses import replace
 
@@ -17,7 +17,6 @@ from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.monitor import final_cycle
 from roamcheck.model.interface import (
     Footprint,
-    Guard,
     Layout,
     Model,
     Predicate,
@@ -25,6 +24,7 @@ from roamcheck.model.interface import (
     PropertyKind,
     SlotSpec,
     Step,
+    StepConstraint,
     StepKind,
     undeclared_idle,
 )
@@ -36,13 +36,15 @@ ENGINES = [reference.explore, auto.explore, compiled.explore]
 FALSE = Predicate((0,), lambda _: Violation("false"))
 SPIN = Step("spin", (), StepKind.PROTOCOL, lambda _: None)
 TERMINATES = Property("terminates", PropertyKind.TERMINATION, ())
-STOP_AT_TWO = Guard(0, lambda value: value == 2, FALSE)
+STOP_AT_TWO = StepConstraint(0, lambda value: value == 2, FALSE)
 
 
-def clock(*guards, others=()):
+def clock(*constraints, others=()):
     """Return a model whose first step counts up, and whose properties fail wherever it may stay."""
     footprint = Footprint(appends=(0,))
-    tick = Step("tick", (), StepKind.PROTOCOL, lambda c: c.send(0, 1), footprint, guards=guards)
+    tick = Step(
+        "tick", (), StepKind.PROTOCOL, lambda c: c.send(0, 1), footprint, constraints=constraints
+    )
     properties = (
         Property("invariant", PropertyKind.EVERY_STATE, (Predicate((0,), lambda _: None),)),
         Property("at rest", PropertyKind.QUIESCENT, (FALSE,)),
@@ -65,16 +67,16 @@ def test_pruned_step_is_no_transition_and_no_execution_stays_there(explore, othe
 
 @pytest.mark.parametrize("explore", ENGINES)
 @pytest.mark.parametrize(
-    "guard",
+    "constraint",
     [
-        Guard(0, lambda value: 1 / (value - 2) > 0, FALSE),
-        Guard(0, lambda value: value == 2, Predicate((0, 0), lambda _: 1 / 0)),
+        StepConstraint(0, lambda value: 1 / (value - 2) > 0, FALSE),
+        StepConstraint(0, lambda value: value == 2, Predicate((0, 0), lambda _: 1 / 0)),
     ],
 )
-def test_exception_in_a_guard_fails_its_step_unless_an_earlier_guard_prunes(explore, guard):
-    failed = explore(clock(guard, STOP_AT_TWO)).failed
+def test_exception_in_a_guard_fails_its_step_unless_an_earlier_guard_prunes(explore, constraint):
+    failed = explore(clock(constraint, STOP_AT_TWO)).failed
     assert (failed.steps, failed.index, type(failed.cause)) == ((0, 0), 0, ZeroDivisionError)
-    assert explore(clock(STOP_AT_TWO, guard)).complete
+    assert explore(clock(STOP_AT_TWO, constraint)).complete
 
 
 def test_cycle_that_starves_a_pruned_step_is_no_counterexample():
@@ -97,7 +99,7 @@ def test_guards_disable_partial_order_reduction():
 def test_single_slot_constraint_is_not_evaluated_again_in_later_batches():
     seen = []
     model = replace(clock(STOP_AT_TWO, others=(SPIN,)), properties=())
-    again = replace(model.steps[0], action="again", act=lambda c: c.send(0, 0), guards=())
+    again = replace(model.steps[0], action="again", act=lambda c: c.send(0, 0), constraints=())
     constraint = Predicate((0,), seen.extend)
     compiled.explore(replace(model, steps=(*model.steps, again), constraints=(constraint,)))
     assert [value for value in seen if value] == [1, 2]
@@ -106,13 +108,16 @@ def test_single_slot_constraint_is_not_evaluated_again_in_later_batches():
 @st.composite
 def guarded_models(draw):
     model, predicates = draw(random_models.models()), random_models.predicates()
-    guard = st.builds(Guard, st.sampled_from(random_models.SLOTS), st.just(bool), predicates)
-    guards = st.lists(guard, max_size=3).map(tuple)
+    constraint = st.builds(
+        StepConstraint, st.sampled_from(random_models.SLOTS), st.just(bool), predicates
+    )
+    constraints = st.lists(constraint, max_size=3).map(tuple)
     return replace(
         model,
         idle=undeclared_idle,
         steps=tuple(
-            replace(step, only_when_quiescent=False, guards=draw(guards)) for step in model.steps
+            replace(step, only_when_quiescent=False, constraints=draw(constraints))
+            for step in model.steps
         ),
         properties=(*model.properties, TERMINATES),
         constraints=tuple(draw(st.lists(predicates, max_size=2))),

@@ -25,6 +25,8 @@ from roamcheck.checker.loader import Target
 from roamcheck.checker.loader import load as load
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 
+from .engines import engine_named
+
 if TYPE_CHECKING:
     from roamcheck.checker.core.results.schedule import ScheduleResult
     from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
@@ -55,9 +57,9 @@ def check(
     After Ctrl-C, the result holds what was found so far and `result.stats.interrupted` is set.
     """
     reject_keywords("check", [key for key in options if key not in EngineKeywords.__annotations__])
-    return check_system(
-        load_selected(target, properties), engine, EngineOptions(**options), progress
-    )
+    system = load_selected(target, properties)
+    limits = EngineOptions(**options)
+    return check_system(system, engine_named(engine, limits), limits, progress)
 
 
 def search(

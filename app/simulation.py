@@ -275,7 +275,7 @@ def simulate_system(
     # Compiles the model and calls the function, again if the model has to be rebuilt.
     result = builder.with_layout(simulate_model)
     # There is no exhaustive search, so pass neither its model nor its result.
-    result.warnings = tuple(builder.warnings(None, None))
+    result.warnings = tuple(builder.review().warnings(None, None))
     return result
 
 

@@ -10,6 +10,7 @@ from typing import Any, Unpack
 import click
 
 from roamcheck.app import report
+from roamcheck.app.engines import engine_named
 from roamcheck.app.options import (
     BOTH_WORLDS,
     ByteSize,
@@ -29,7 +30,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.dispatch import checkpoint_file
+from roamcheck.checker.core.checkpoints import checkpoint_file
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.support.options import ENGINES, EngineOptions
@@ -322,7 +323,7 @@ def check_target(
             results.append(
                 check_system(
                     system,
-                    options["engine"],
+                    engine_named(options["engine"], engine_options),
                     engine_options,
                     progress,
                     counts_guards=options["counts"],

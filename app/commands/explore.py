@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import webbrowser
 from contextlib import suppress
+from dataclasses import replace
 from threading import Event, Thread
 
 import click
@@ -70,7 +71,7 @@ def explore(
             system, recording = loader.load_recording(subject, model, protocol)
             trace = loader.replay_loaded(system, recording)
             # Show every property, and allow as many branches per step as the trace's model had.
-            system = system.with_all_properties().with_branch_limits(trace.system.branch_limits)
+            system = replace(system, selected=()).with_branch_limits(trace.system.branch_limits)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
         digests = file_digests(system.source_files())

@@ -20,8 +20,8 @@ from threading import Lock
 from typing import Any
 from urllib.parse import urlencode
 
-from roamcheck.checker.core.check import failure_of
 from roamcheck.checker.core.engines import auto
+from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,

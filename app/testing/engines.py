@@ -12,6 +12,7 @@ from warnings import WarningMessage, warn
 import pytest
 
 from roamcheck.app import api
+from roamcheck.app.engines import engine_named
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import EngineOptions, SamplingOptions, require_choice
@@ -99,7 +100,7 @@ def run_engine(config: pytest.Config, system: System, choice: EngineChoice) -> R
         audit=choice.audit,
         warn_only=True,
     )
-    return check_system(system, engine, options)
+    return check_system(system, engine_named(engine, options), options)
 
 
 def state_limit(config: pytest.Config, system: System, choice: EngineChoice) -> int | None:

@@ -8,7 +8,8 @@ scale. Each refinement shortens the tick or multiplies the horizon, or else ends
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import combinations, combinations_with_replacement, product
 from math import gcd
@@ -22,20 +23,27 @@ from roamcheck.model.compiler.faults.ticks import (
     round_ticks,
 )
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
-from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 from roamcheck.nodes.violation import Violation
 
 from .engines import auto
-from .networks.builder import BuildableNetwork, ChangeScale
+from .networks.buildable import BuildableNetwork
+from .networks.builder import ChangeScale
 from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
+from .support.options import EngineOptions
 from .system.system import ModelBuilder
 from .traces.timing import Conflict, Duration
 from .traces.widened import ImpossibleTiming
 from .verdicts.exit_code import ExitCode
+from .verdicts.failures import UserCodeError
 from .verdicts.findings import Finding
-from .verdicts.verdict import Holds, Mistimed
+from .verdicts.verdict import Holds, Mistimed, Progress
 
+# A widened search may be cut short for a finer scale once it has this many states. A smaller one
+# runs to its end, which decides the other properties.
+STATES_BEFORE_REFINING = 20_000
+VALUES_BEFORE_GROWTH_TEST = 10_000  # of slots
 HORIZON_FACTOR = 4
 MAX_HORIZON = 100_000  # ticks, each of which is a step of a trace
 # A tick that divides the durations is worth this many times more ticks: it leaves no slack.
@@ -102,6 +110,34 @@ class Refinement:
         scales = (self.without(v.conflict) for v in sorted(mistimed, key=lambda v: v.length))
         return next(filter(None, scales), None)
 
+    def scale_after(self, result: Result, options: EngineOptions) -> Scale | None:
+        """Return the scale on which to repeat an exhaustive search; None if its result is final."""
+        if self.scale is None:
+            return None
+        if options.first and self.completed(result).exit_code is ExitCode.VIOLATED:
+            return None
+        if (scale := self.next_scale(result)) is not None:
+            return scale
+        is_at_limit = options.max_states is not None and result.stats.states >= options.max_states
+        # A checkpoint is kept for a search with a higher limit.
+        if is_at_limit and not result.stats.complete and options.checkpoint is None:
+            # Widening adds executions, which may outweigh the ticks that it saves.
+            return self.scale_without_growth() or self.affordable_exact()
+        return None
+
+    @contextmanager
+    def retrying_exactly(self) -> Iterator[None]:
+        """Search on exact ticks if a property or move raises: no real run may get that far."""
+        try:
+            yield
+        except Exception as error:
+            is_own = isinstance(error, RebuildModel | RoamcheckError | MemoryError)
+            if self.scale is None or (is_own and not isinstance(error, UserCodeError)):
+                raise
+            if (scale := self.affordable_exact()) is None:
+                raise
+            raise ChangeScale(scale) from None
+
     def without(self, conflict: Conflict) -> Scale | None:
         """Return the scale to try after a conflict; None if it would have too many ticks."""
         assert self.scale is not None
@@ -150,6 +186,37 @@ class Refinement:
         assert isinstance(system, BuildableNetwork)
         conflict = impossible_growth(system)
         return None if conflict is None else self.without(conflict)
+
+
+@dataclass
+class WideningWatch:
+    """Tells as early as it can that a long search of a widened model needs a finer scale."""
+
+    refinement: Refinement
+    model: Model
+    observer: Callable[[Progress], None] | None
+    states: int = 0  # these two as last observed
+    values: int = 0
+    examined: int = 0  # how many findings
+    has_tested_growth: bool = False
+
+    def observe(self, progress: Progress) -> None:
+        self.states = progress.states
+        self.values = progress.values
+        if self.observer is not None:
+            self.observer(progress)
+
+    def needed_scale(self, found: Sequence[Finding], is_urgent: bool) -> Scale | None:
+        """Examine the paths that the search has found so far. It must be paused."""
+        scale = None
+        if is_urgent or self.states >= STATES_BEFORE_REFINING:
+            scale = self.refinement.scale_without_paths(found[self.examined :], self.model)
+            self.examined = len(found)
+        is_growing = self.values >= VALUES_BEFORE_GROWTH_TEST
+        if scale is None and is_growing and not self.has_tested_growth:
+            self.has_tested_growth = True
+            scale = self.refinement.scale_without_growth()
+        return scale
 
 
 def finer_scale(scale: Scale, durations: Sequence[Duration]) -> Scale | None:

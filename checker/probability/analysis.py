@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck import native
 from roamcheck.checker.core.audit.lockstep import MAX_LENGTH, Claims
-from roamcheck.checker.core.audit.run import DISAGREES, default_budget, outcome
+from roamcheck.checker.core.audit.run import DISAGREES, default_budget, lockstep_for, outcome
 from roamcheck.checker.core.dispatch import Observer
 from roamcheck.checker.core.engines.auto import SLOT_BYTES, STATE_BYTES
 from roamcheck.checker.core.engines.memoized.resumption import adopt
@@ -19,7 +19,7 @@ from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
-from roamcheck.checker.core.system.system import ModelBuilder, System
+from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.verdicts.audit_report import Audit
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -66,8 +66,8 @@ def probability_of(
     if keys and not is_keyed:  # only to have wrong keys refused
         system.with_random_losses(keys).with_model(lambda _: None)
     builder = system.with_random_losses(keys if is_keyed else None).builder()
-    builder.merge_dict_orders(True)
-    builder.allow_symmetry("it would merge executions that differ in fairness")
+    obstacle = "it would merge executions that differ in fairness"
+    builder.prepare(Uses(merged_dicts=True, symmetry_obstacle=obstacle))
     analysis = Analysis(builder, losses, options, progress, monotonic())
     results = []
     try:
@@ -135,7 +135,9 @@ class Analysis:
 
     def skipped(self, model: Model) -> dict[str, str]:
         """Return why properties have no probability. Raises UsageError if one was selected."""
-        verdicts = self.builder.all_verdicts({prop.name: Holds() for prop in model.properties})
+        verdicts = self.builder.review().all_verdicts(
+            {prop.name: Holds() for prop in model.properties}
+        )
         skipped = {name: v.why for name, v in verdicts.items() if isinstance(v, NotApplicable)}
         for prop in model.properties:
             if prop.kind is PropertyKind.REACHABILITY:
@@ -317,8 +319,10 @@ class Run:
             return
         self.builder.verify()  # a search that has to be repeated needs no audit
         # The audit may take losses that cannot happen, so it compares steps and claims nothing.
-        claims = Claims((), found_exception=True, skipped_orders=self.builder.has_skipped_orders)
-        lockstep = self.builder.lockstep(self.search.model, self.search, claims)
+        claims = Claims(
+            (), found_exception=True, skipped_orders=self.builder.review().has_skipped_orders
+        )
+        lockstep = lockstep_for(self.builder, self.search.model, self.search, claims)
         if lockstep is None:
             return
         stats = self.stats()
@@ -355,7 +359,7 @@ class Run:
             verdicts={prop.name: Holds() for prop in model.properties},
             bounded=False,  # the bounds cover the executions that leave a constraint
         )
-        yield from self.builder.warnings(model, exploration)
+        yield from self.builder.review().warnings(model, exploration)
         if self.audit is not None and self.audit.disagreement is not None:
             yield Caveat("\n".join([f"{DISAGREES}, so nothing is known", *self.audit.lines()]))
         if search.exception is not None:

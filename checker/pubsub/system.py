@@ -11,7 +11,15 @@ from typing import Any, Self
 
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.loading.watchdog import watch_user_code
-from roamcheck.checker.core.system.system import Deployment, ModelBuilder, System, T, json_digest
+from roamcheck.checker.core.system.system import (
+    Deployment,
+    ModelBuilder,
+    Review,
+    System,
+    T,
+    Uses,
+    json_digest,
+)
 from roamcheck.checker.core.traces.trace import Trace, TraceFiles
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error
 from roamcheck.checker.core.verdicts.unreached import Caveat, UnfiredMove
@@ -221,7 +229,7 @@ class ScenarioBuilder(ModelBuilder):
 
     def __init__(self, system: ScenarioSystem) -> None:
         self.system = system
-        # Counts the outcomes of the pseudocode's conditions; None unless `count_guards` set it.
+        # Counts the outcomes of the pseudocode's conditions; None unless `prepare` set it.
         self.coverage: GuardCoverage | None = None
 
     @cached_property
@@ -261,6 +269,25 @@ class ScenarioBuilder(ModelBuilder):
         if self.guards is not None:
             self.guards.verify()
 
+    def measures(self) -> tuple[Measure, ...]:
+        _, world = self.compiled
+        return measures(world)
+
+    def prepare(self, uses: Uses) -> None:
+        # A mutant replaces the modules that would be counted.
+        if uses.guard_counts and self.system.mutant is None:
+            self.coverage = GuardCoverage()
+
+    def review(self) -> ScenarioReview:
+        return ScenarioReview(self.system, self.guards, self.coverage)
+
+
+@dataclass(frozen=True)
+class ScenarioReview(Review):
+    system: ScenarioSystem
+    guards: FunctionGuards | None
+    coverage: GuardCoverage | None
+
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return a verdict for each selected property, including those that do not apply."""
         config = self.system.config
@@ -298,14 +325,6 @@ class ScenarioBuilder(ModelBuilder):
                 "the protocol can run forever while the remaining moves wait for quiescence;"
                 " eventual-quiescence does not cover that execution"
             )
-
-    def measures(self) -> tuple[Measure, ...]:
-        _, world = self.compiled
-        return measures(world)
-
-    def count_guards(self) -> None:
-        if self.system.mutant is None:  # a mutant replaces the modules that would be counted
-            self.coverage = GuardCoverage()
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:
         """Return the pseudocode conditions that were never true, never false or never evaluated, or

@@ -13,7 +13,7 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.system.system import ModelBuilder, System, json_digest
+from roamcheck.checker.core.system.system import ModelBuilder, System, Uses, json_digest
 from roamcheck.checker.core.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
@@ -61,7 +61,7 @@ class Replica:
         if isinstance(built, Model):
             return cls(built)
         builder = built.builder()
-        builder.record_reach()
+        builder.prepare(Uses(reach=True))
         return cls(builder.with_model(as_explored), builder)
 
     def imports(self) -> AbstractContextManager[object]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from io import StringIO
 from typing import ClassVar
 
+from roamcheck.checker.core.checkpoints import library_inputs
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import NetworkSystem
@@ -90,7 +91,7 @@ def plan_network(
         "network": system.name,
         SOURCES: system.sources(),
         "checksum of the model's code and data": shipped.digest,
-        **builder.library_inputs(),
+        **library_inputs(builder),
         "--world": sorted(worlds),
         "--property": sorted(system.selected),
         "--max-states": limits.max_states,

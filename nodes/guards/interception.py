@@ -66,16 +66,17 @@ class Diversions:
             for kind in classes:
                 owner = getattr(owner, kind, None)
             function: Any = getattr(owner, "__dict__", {}).get(name)
-            if not callable(function):
+            if function is None:
                 continue
             self.installed.add(path)
             notify = partial(self.notify, path, bool(classes))
             if native.is_built() and extension.divert_function(function, notify):
                 continue
+            wrapper = self.wrapper(path, function)
             for holder in (owner, sys.modules.get(PUBLIC_MODULES.get(module, ""))):
                 if getattr(holder, name, None) is function:
                     self.replaced.append((holder, name, function))
-                    force_attribute(holder, name, self.wrapper(path, function))
+                    force_attribute(holder, name, wrapper)
 
     def remove(self) -> None:
         if native.is_built():

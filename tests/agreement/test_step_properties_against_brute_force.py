@@ -7,7 +7,6 @@ from random import Random
 import pytest
 
 from roamcheck import check
-from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.engines.memoized.partial_order import attempt
@@ -117,7 +116,7 @@ def test_local_engines(family, first, monkeypatch):
 @pytest.mark.parametrize("family", ["liveness", "symmetric"])
 def test_distributed_engine(family, monkeypatch):
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
-    monkeypatch.setattr(dispatch, "probe_branching", lambda *_: None)
+    monkeypatch.setattr("roamcheck.checker.spark.plugin.probe_branching", lambda *_: None)
     found = [case for case in cases(family, range(8)) if case[2] is not None]
     assert found
     for case in found[:3]:

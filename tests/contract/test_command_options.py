@@ -50,7 +50,7 @@ BOUNDS = "brokers components subscribers publishers filters events moves overlay
 BOUNDS += " unordered where"
 SAMPLING, SPARK = "seeds seed strategy examples steps", "master conf partitions"
 COMMAND, CHECKER = "roamcheck.app.commands", "roamcheck.checker"
-SESSION = f"{CHECKER}.spark.session.spark_session"
+SESSION = f"{CHECKER}.cluster.session.spark_session"
 ENUMERATOR = {f"{CHECKER}.explorer.enumeration.generator.estimate": f"{BOUNDS} yes"}
 ENUMERATE = "--enumerate --brokers 2 --moves 0"
 SHORT = "--set lasts=10 --set publishes=8"
@@ -98,7 +98,11 @@ FORMS = [
         "check MODEL",
         refused=f"enumerate periods {BOUNDS}",
         warned="at-most yes",
-        reaches={ENGINE: TUNING, SPARK_ENGINE: SPARK, f"{CHECKER}.check.Check": "strict audit"},
+        reaches={
+            ENGINE: TUNING,
+            SPARK_ENGINE: SPARK,
+            f"{CHECKER}.core.check.Check": "strict audit",
+        },
         needs={"--checkpoint saved": "resume", "--json -": "engine"},
         scenario={
             "needs": {

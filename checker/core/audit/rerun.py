@@ -21,6 +21,7 @@ from roamcheck.nodes.errors import RoamcheckError
 
 from .lockstep import NO_CLAIMS, Disagrees, Inconclusive
 from .network_lockstep import NetworkLockstep
+from .run import lockstep_for
 
 MAX_STARTS = 200  # random starts, of which one has to give the trace's initial state
 TakeOutput = Callable[[], str]  # returns what has been written since its last call
@@ -37,7 +38,7 @@ def output_by_step(trace: Trace, take_output: TakeOutput) -> list[str]:
 
     def rerun(model: Model) -> None:
         outputs.clear()
-        lockstep = builder.lockstep(model, None, NO_CLAIMS)
+        lockstep = lockstep_for(builder, model, None, NO_CLAIMS)
         path = path_in(model, trace)
         state = model.initial_states[path.initial]
         if isinstance(lockstep, NetworkLockstep):

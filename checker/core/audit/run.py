@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
 from math import isqrt
+from random import Random
 
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
+from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.core.live.executor import Executor
+from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.system.system import ModelBuilder
@@ -17,7 +23,8 @@ from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.interface import Model
 
-from .lockstep import MAX_LENGTH, Claims, Lockstep
+from .lockstep import MAX_LENGTH, SEED, Claims, Lockstep
+from .network_lockstep import NetworkLockstep
 
 PREDICATES_PER_STEP = 50  # evaluating that many costs as much as the rest of a step
 MIN_STEPS = 40  # a search that has wrongly merged states has small counts
@@ -93,8 +100,31 @@ def make_lockstep(
     claims = Claims(
         properties=claimed,
         found_exception=result.failure is not None,
-        skipped_orders=cache(builder.has_skipped_orders),
+        skipped_orders=cache(builder.review().has_skipped_orders),
     )
     model = result.model
     assert model is not None
-    return builder.lockstep(model, search, claims)
+    return lockstep_for(builder, model, search, claims)
+
+
+def lockstep_for(
+    builder: ModelBuilder, model: Model, search: MemoizedSearch | None, claims: Claims
+) -> Lockstep | None:
+    """Return what audits a search of `model`, or None if there is nothing to compare.
+
+    `search` has the memo tables that were filled in this process, if any. Only a compiled network
+    has live objects; of any other model, only those tables can be audited.
+    """
+    if not isinstance(builder, NetworkBuilder) or builder.compiler is None:
+        if search is None:
+            return None
+        return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
+    # New tables are still filled from the search's frozen nodes and memoized handler calls.
+    tables = MemoTables(model) if search is None else search
+    memos = PredicateMemos(tables.values) if search is None else search.predicates
+    kind: Callable[..., Lockstep] = NetworkLockstep
+    if builder.system.network.has_programs():
+        from roamcheck.programs.checking.lockstep import ProgramLockstep  # imports asyncio
+
+        kind = ProgramLockstep
+    return kind(builder.executor(Random(SEED)), tables, memos, claims, builder.compiler)

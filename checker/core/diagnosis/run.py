@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from math import inf
 from time import monotonic, process_time
 
-from roamcheck.checker.core.networks.builder import BuildableNetwork
+from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.results.result import Result

@@ -8,41 +8,31 @@ for the others, and `learn` lists the reasons.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from random import Random
 from typing import TYPE_CHECKING, Any, NoReturn
 from warnings import catch_warnings
 
-from roamcheck.checker.core.audit.lockstep import SEED, Claims, Lockstep
-from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
-from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
-from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
-from roamcheck.checker.core.engines.symmetry.applicability import ONLY_CHECK, SymmetryUnavailable
+from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.loading.libraries import library_hashes
 from roamcheck.checker.core.system.system import (
     ExcludeFailure,
     ModelBuilder,
-    OtherMeaning,
-    System,
     T,
+    Uses,
 )
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
-from roamcheck.checker.core.verdicts.unreached import Unreached
-from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.cut_offs import CutOffs
 from roamcheck.model.compiler.execution import DiallingDetected
-from roamcheck.model.compiler.faults.ticks import MAY_WIDEN, Scale, scale_of
+from roamcheck.model.compiler.faults.ticks import MAY_WIDEN, Scale
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.compiler.properties import (
-    ambiguous_pairs,
     compile_constraint,
     compile_properties,
     function_label,
@@ -63,13 +53,12 @@ from roamcheck.nodes.errors import (
 from roamcheck.nodes.guards.barrier import keep_finalizable
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.timing import NeedsPrecision
-from roamcheck.nodes.values.set_order import SkippedOrders
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 from roamcheck.programs.checking.dry_run import dry_run
 
-from .unreached import SearchGaps, missed_lines
-from .warnings import as_caveat, network_warnings
+from .buildable import BuildableNetwork
+from .review import NetworkReview
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes, Lowering
@@ -83,36 +72,6 @@ class ChangeScale(RebuildModel):
     def __init__(self, scale: Scale) -> None:
         super().__init__(scale)
         self.scale = scale
-
-
-@dataclass(frozen=True, repr=False)
-class BuildableNetwork(System):
-    """The part of a `NetworkSystem` that decides which model is built from it."""
-
-    network: Network
-    # Whether states that differ only in dict order are merged; see `model/classes/merging.py`.
-    merges_dicts: bool = field(default=False, kw_only=True)
-    # Steps that raise at these places are pruned.
-    excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
-    # Why `Network.symmetric` is not used; None if it is.
-    symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
-    pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
-
-    @property
-    def scale(self) -> Scale | None:
-        """The unit in which the model counts time; None if it is not timed."""
-        return None if self.network.latency is None else scale_of(self.network, self.branch_limits)
-
-    def refuse_programs(self, feature: str, advice: str) -> None:
-        for blueprint in self.network.blueprints():
-            if blueprint.kind._is_program:
-                name = blueprint.kind.__name__
-                raise UsageError(f"{feature} cannot take a Program, such as {name}: {advice}")
-
-    def builder(self) -> NetworkBuilder:
-        if self.network.symmetric:  # a program may keep a node's name anywhere, even in its bytes
-            self.refuse_programs("symmetric=", "remove it from the Network")
-        return NetworkBuilder(self)
 
 
 class NetworkBuilder(ModelBuilder):
@@ -299,6 +258,15 @@ class NetworkBuilder(ModelBuilder):
             recorded(self.recorder, self.lowering.verify)  # it may run handlers
             self.guards.verify(self.lowering.nodes.guards)
 
+    def prepare(self, uses: Uses) -> None:
+        self.system = replace(self.system, symmetry_obstacle=uses.symmetry_obstacle)
+        if uses.reach:
+            self.record_reach()
+        if uses.merged_dicts is not None:
+            self.merge_dict_orders(uses.merged_dicts)
+        if uses.widening:
+            self.allow_widening()
+
     def merge_dict_orders(self, merges: bool) -> None:
         """Choose whether states of class nodes that differ only in dict order count as one."""
         if self.system.network.blueprints():
@@ -321,10 +289,6 @@ class NetworkBuilder(ModelBuilder):
             )
         self.recorder = Recorder(self.handler_functions)
 
-    def allow_symmetry(self, obstacle: str | None) -> None:
-        """Use the declared symmetry, unless `obstacle` says why the search cannot."""
-        self.system = replace(self.system, symmetry_obstacle=obstacle)
-
     @property
     def uses_symmetry(self) -> bool:
         return bool(self.system.network.symmetric) and not self.system.symmetry_obstacle
@@ -341,43 +305,16 @@ class NetworkBuilder(ModelBuilder):
         """Return whether `error` has a known source location whose steps are not pruned yet."""
         return place_of(error) not in (None, *self.system.excluded_failures)
 
-    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
-        yield from self.system.symmetry_notes()
-        yield from map(as_caveat, self.guards.warnings())
-        yield from network_warnings(model, exploration, self.compiler, self.lowering)
-
-    def doubts(self) -> Iterator[str]:
-        self.verify()
-        class_guards = [] if self.lowering is None else [self.lowering.nodes.guards]
-        for guards in (*class_guards, *self.guards.in_use()):
-            yield from map(as_caveat, guards.doubts())
-
-    def other_meanings(self) -> Iterator[OtherMeaning]:
-        for name, old, new in ambiguous_pairs(self.compiler) if self.compiler else ():
-            yield OtherMeaning(
-                name,
-                system=replace(self.system, pairing=Pairing.SAME, selected=(name,)),
-                condition=f"{old!r} and {new!r} were one node instead of two",
-                advice="to mean one, use one name; to mean two, give the response both",
-            )
-
-    def has_skipped_orders(self) -> bool:
-        warnings = [*self.guards.warnings()]
-        if self.compiler is not None:
-            warnings += self.compiler.handler_warnings()
-        if self.lowering is not None:
-            warnings += self.lowering.own_warnings()
-        return any(isinstance(warning, SkippedOrders) for warning in warnings)
-
-    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
-        if self.recorder is None or self.compiler is None:
-            return
-        self.verify()
-        symmetric = self.system.network.symmetric if self.uses_symmetry else ()
-        gaps = SearchGaps(self.compiler, model, exploration, symmetric)
-        yield from gaps.handlers()
-        yield from gaps.faults()
-        yield from missed_lines(self.handler_functions, self.recorder)
+    def review(self) -> NetworkReview:
+        return NetworkReview(
+            self.system,
+            compiler=self.compiler,
+            lowering=self.lowering,
+            guards=self.guards,
+            recorder=self.recorder,
+            handler_functions=self.handler_functions,
+            verify=self.verify,
+        )
 
     def executor(self, rng: Random) -> NetworkExecutor:
         """Return an executor on live objects, whose states have the slots of the latest model."""
@@ -400,21 +337,6 @@ class NetworkBuilder(ModelBuilder):
         # A run on live objects may be the only one that drops a dial.
         executor.layout.dials_dropped_here = self.compiler.dials_dropped_here
         return executor
-
-    def lockstep(
-        self, model: Model, search: MemoizedSearch | None, claims: Claims
-    ) -> Lockstep | None:
-        if self.compiler is None:  # the model was given, not compiled
-            return super().lockstep(model, search, claims)
-        # New tables are still filled from the search's frozen nodes and memoized handler calls.
-        tables = MemoTables(model) if search is None else search
-        memos = PredicateMemos(tables.values) if search is None else search.predicates
-        kind: Callable[..., Lockstep] = NetworkLockstep
-        if self.system.network.has_programs():
-            from roamcheck.programs.checking.lockstep import ProgramLockstep  # imports asyncio
-
-            kind = ProgramLockstep
-        return kind(self.executor(Random(SEED)), tables, memos, claims, self.compiler)
 
     def library_hashes(self) -> dict[str, str]:
         """Return a hash of each installed package that the class nodes use, by name."""

@@ -35,7 +35,8 @@ from roamcheck.nodes.values.snapshot import Snapshot
 
 from .alternatives import alternative_keywords
 from .assumptions import assumed
-from .builder import RELINKS, BuildableNetwork
+from .buildable import BuildableNetwork
+from .builder import RELINKS, NetworkBuilder
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
@@ -209,6 +210,11 @@ class NetworkSystem(BuildableNetwork):
         modules = nullcontext() if project is None else project.imports()
         with modules, watch_user_code(self.network.harmless):
             yield
+
+    def builder(self) -> NetworkBuilder:
+        if self.network.symmetric:  # a program may keep a node's name anywhere, even in its bytes
+            self.refuse_programs("symmetric=", "remove it from the Network")
+        return NetworkBuilder(self)
 
     @property
     def presenter(self) -> NodePresenter:

@@ -17,11 +17,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
-from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
-from roamcheck.checker.core.audit.lockstep import SEED, Claims, Lockstep
-from roamcheck.checker.core.live.executor import Executor
 from roamcheck.checker.core.traces.trace import Presenter, TraceFiles
 from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration, Verdict
@@ -30,10 +27,10 @@ from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
     from roamcheck.model.runtime.log import NodeConfig
 
 T = TypeVar("T")
+ONLY_CHECK = "only an exhaustive check uses it"
 
 # Every JSON result has all of these keys; those that do not apply to its input are null.
 DESCRIPTION_KEYS = (
@@ -148,10 +145,6 @@ class System(ABC):
     def select(self, properties: Sequence[str]) -> Self:
         """Return the system restricted to `properties`; unchanged if there are none."""
 
-    def with_all_properties(self) -> Self:
-        """Undo `select`."""
-        return replace(self, selected=())
-
     def with_branch_limits(self, at_least: Mapping[str, int]) -> Self:
         """Return the system with each of these limits raised to the given value.
 
@@ -214,6 +207,18 @@ class OtherMeaning:
     advice: str
 
 
+@dataclass(frozen=True, kw_only=True)
+class Uses:
+    """The reductions that a command's search can use, and the records that it wants."""
+
+    widening: bool = False  # a timed model may round its durations outwards; see `refinement.py`
+    # Whether states of class nodes that differ only in dict order count as one. None: as recorded.
+    merged_dicts: bool | None = None
+    symmetry_obstacle: str | None = ONLY_CHECK  # why the declared symmetry is not used, if so
+    reach: bool = False  # for `Review.unreached`
+    guard_counts: bool = False  # for `Review.uncovered_guards`
+
+
 class ModelBuilder(ABC):
     """Compiles a system for one command, and keeps what that command's searches learn about it.
 
@@ -239,26 +244,8 @@ class ModelBuilder(ABC):
         """
         return
 
-    # ---- choices to make before the first build --------------------------------------------------
-
-    def merge_dict_orders(self, merges: bool) -> None:
-        """Choose whether states of class nodes that differ only in dict order count as one."""
-        return
-
-    def allow_symmetry(self, obstacle: str | None) -> None:
-        """Use the declared symmetry, unless `obstacle` says why the search cannot."""
-        return
-
-    def allow_widening(self) -> None:
-        """Let a timed model round its durations outwards; see `checker/core/refinement.py`."""
-        return
-
-    def record_reach(self) -> None:
-        """Record what the steps reach, for `unreached`."""
-        return
-
-    def count_guards(self) -> None:
-        """Instrument the published algorithms for `uncovered_guards`."""
+    def prepare(self, uses: Uses) -> None:
+        """Say what the command can use, before the first build. A model may have no use for it."""
         return
 
     # ---- about the latest model ------------------------------------------------------------------
@@ -270,6 +257,21 @@ class ModelBuilder(ABC):
     def can_exclude(self, error: BaseException) -> bool:
         """Return whether `ExcludeFailure(error)` would prune steps that the model still has."""
         return False
+
+    @abstractmethod
+    def review(self) -> Review: ...
+
+    def measures(self) -> tuple[Measure, ...]:
+        """Return the state metrics that a guided search maximizes."""
+        return ()
+
+    def library_hashes(self) -> dict[str, str]:
+        """Return a hash of each installed package that the class nodes use."""
+        return {}
+
+
+class Review(ABC):
+    """What a result must say, besides its verdicts, about the searches of the latest model."""
 
     def all_verdicts(self, verdicts: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Return `verdicts` with the properties that do not apply added."""
@@ -295,33 +297,9 @@ class ModelBuilder(ABC):
         """Return whether the steps evaluated so far may have outcomes that were not tried."""
         return False
 
-    def lockstep(
-        self, model: Model, search: MemoizedSearch | None, claims: Claims
-    ) -> Lockstep | None:
-        """Return what audits a search of `model`, or None if there is nothing to compare.
-
-        `search` has the memo tables that were filled in this process, if any. Unless a model has
-        live objects, only those can be audited.
-        """
-        if search is None:
-            return None
-        return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
-
-    def measures(self) -> tuple[Measure, ...]:
-        """Return the state metrics that a guided search maximizes."""
-        return ()
-
     def uncovered_guards(self) -> dict[str, list[str]] | None:
         """Return the guards of a published algorithm that were never true, false or reached."""
         return None
-
-    def library_hashes(self) -> dict[str, str]:
-        """Return a hash of each installed package that the class nodes use."""
-        return {}
-
-    def library_inputs(self) -> dict[str, str]:
-        """Return `library_hashes` as inputs that a stored search must match to be resumed."""
-        return {f"checksum of {name}": value for name, value in self.library_hashes().items()}
 
 
 class ExcludeFailure(RebuildModel):

@@ -9,9 +9,9 @@ from pathlib import Path
 from time import monotonic
 from types import ModuleType
 
-from roamcheck.checker.core.check import failure_of, make_result, shortest_traces
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.refinement import Refinement
+from roamcheck.checker.core.results.assembly import failure_of, make_result, shortest_traces
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.replay import has_real_times
 from roamcheck.checker.core.results.result import Discovery, Result
@@ -21,7 +21,7 @@ from roamcheck.checker.core.storage.manifests import read_manifest, write_manife
 from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.support.options import SamplingOptions
-from roamcheck.checker.core.system.system import ModelBuilder, System
+from roamcheck.checker.core.system.system import ModelBuilder, System, Uses
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import Findings
@@ -56,7 +56,7 @@ def search_system(
         return make_result(builder, options.strategy, None, {}, Stats(sampling=options))
     if options.database is not None:
         prepare_database(options.database)
-    builder.allow_widening()
+    builder.prepare(Uses(widening=True))
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:

@@ -8,7 +8,6 @@ import pytest
 
 import roamcheck
 from roamcheck import Crash, Network, Node, Restart, Tell
-from roamcheck.checker.core import dispatch
 from roamcheck.checker.spark import engine
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.guards.purity import Guards
@@ -85,7 +84,7 @@ def peers():
 @pytest.fixture(autouse=True)
 def without_java(monkeypatch):
     monkeypatch.setattr(engine, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
-    monkeypatch.setattr(dispatch, "probe_branching", lambda *_: None)
+    monkeypatch.setattr("roamcheck.checker.spark.plugin.probe_branching", lambda *_: None)
 
 
 @pytest.fixture

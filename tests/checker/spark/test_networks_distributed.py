@@ -15,7 +15,6 @@ import pytest
 
 import roamcheck
 from roamcheck import ALL, Network, Tell
-from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.verdicts.verdict import Unknown
 from roamcheck.checker.spark import engine, frontier, liveness
 from roamcheck.checker.spark.task_errors import error_report, raise_reported
@@ -86,7 +85,7 @@ def without_java(monkeypatch):
     monkeypatch.setattr(
         engine, "open_cluster", lambda where: nullcontext(PicklingCluster(where.partitions or 2))
     )
-    monkeypatch.setattr(dispatch, "probe_branching", lambda *_: None)
+    monkeypatch.setattr("roamcheck.checker.spark.plugin.probe_branching", lambda *_: None)
 
 
 @pytest.fixture

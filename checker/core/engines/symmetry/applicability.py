@@ -10,8 +10,6 @@ from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.properties import declared_properties
 from roamcheck.nodes.errors import RebuildModel
 
-ONLY_CHECK = "only an exhaustive check uses it"
-
 
 class SymmetryUnavailable(RebuildModel):
     """The search must start again without symmetry reduction. The argument says why."""

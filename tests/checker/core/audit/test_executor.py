@@ -4,6 +4,7 @@ from random import Random
 
 from roamcheck import Network, Node, check
 from roamcheck.checker.core.audit.lockstep import NO_CLAIMS
+from roamcheck.checker.core.audit.run import lockstep_for
 from roamcheck.model.interface import state_after
 
 
@@ -39,7 +40,7 @@ def test_an_execution_keeps_one_object_and_maps_to_steps_of_the_model():
         assert executor.violates("is_unfinished", state)
         assert state[0].node.restore() is dice
         rolls = [*dice.rolls]
-        lockstep = builder.lockstep(model, None, NO_CLAIMS)
+        lockstep = lockstep_for(builder, model, None, NO_CLAIMS)
         end = state_after(model, *lockstep.model_path(start, taken))
         assert end[0].node.restore().rolls == rolls
         return rolls

@@ -5,7 +5,6 @@ from contextlib import nullcontext
 import pytest
 
 from roamcheck import check, load, search
-from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.engines.compiled import workers
 from roamcheck.checker.core.engines.compiled.storage import memory
 from roamcheck.checker.spark import engine as spark
@@ -105,7 +104,7 @@ def test_engine_matches_reference_explorer(case, options, monkeypatch):
     monkeypatch.setattr(memory, "BATCH_ROWS", 32)
     monkeypatch.setattr(workers, "MIN_PARALLEL_ROWS", 4)
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
-    monkeypatch.setattr(dispatch, "probe_branching", lambda *_: None)
+    monkeypatch.setattr("roamcheck.checker.spark.plugin.probe_branching", lambda *_: None)
     system, expected = case
     assert_same(check(system(), **options), expected)
 

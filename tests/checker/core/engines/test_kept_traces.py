@@ -123,7 +123,7 @@ def engine(request, monkeypatch):
         from support.local_cluster import PicklingCluster
 
         monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
-        monkeypatch.setattr(dispatch, "PROBE_STATES", 1)
+        monkeypatch.setattr("roamcheck.checker.spark.plugin.PROBE_STATES", 1)
     return request.param
 
 

@@ -9,11 +9,11 @@ verifies their combined fingerprint.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import numpy as np
 
@@ -32,10 +32,15 @@ from roamcheck.model import formats
 from .manifest import CheckpointError, Manifest
 from .store import Chunk, SpilledChunk, StoreError, as_store_error, open_log_file
 
-if TYPE_CHECKING:
-    from roamcheck.checker.core.networks.observations import Observations
-
 SYNC_INTERVAL = 1.0  # minimum seconds between two fsync calls
+
+
+class Observations(Protocol):
+    """What a search records besides states, and a resumed one must know too."""
+
+    def collect(self) -> Sequence[Sequence[str]]: ...
+
+    def merge(self, observations: Iterable[Sequence[str]]) -> None: ...
 
 
 class Checkpoint(Manifest):

@@ -17,7 +17,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import load
-from roamcheck.checker.core import dispatch
+from roamcheck.checker.core import checkpoints
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.compiled import state_graph
@@ -275,11 +275,11 @@ def test_checkpoint_from_another_release_is_archived(
     def inputs() -> dict[str, Any]:
         system = load("figure-1a", world="ideal")
         return system.with_model(
-            lambda model: dispatch.checkpoint_inputs(system.builder(), model, False, 64)
+            lambda model: checkpoints.checkpoint_inputs(system.builder(), model, False, 64)
         )
 
     now = inputs()
-    monkeypatch.setattr(dispatch, "version", lambda: "0.1.0, sources 0123")
+    monkeypatch.setattr(checkpoints, "version", lambda: "0.1.0, sources 0123")
     compiled.explore(PEERS, max_depth=3, checkpoint=Checkpoint(tmp_path, inputs()))
     compiled.explore(PEERS, max_depth=1, checkpoint=Checkpoint(tmp_path, now, resume=True))
     assert "sources 0123" in (tmp_path / "previous-1" / "checkpoint.json").read_text()

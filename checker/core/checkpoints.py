@@ -1,0 +1,107 @@
+"""Tie a checkpoint to the model whose states it stores."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import RebuildModel, UsageError
+
+from .storage.files import FileError
+from .storage.scratch import exclusive
+from .storage.sources import version
+from .support.options import EngineOptions
+from .system.system import ModelBuilder
+
+if TYPE_CHECKING:
+    pass
+
+LOG = logging.getLogger("roamcheck")
+BRANCHING = "branch limits"
+
+
+def checkpoint_inputs(
+    builder: ModelBuilder, model: Model, reduce: bool, bits: int
+) -> dict[str, Any]:
+    """Return everything that the stored states depend on."""
+    system = builder.system
+    return {
+        "version": version(),
+        **system.settings(),
+        "source SHA-256": system.sources(),
+        **library_inputs(builder),
+        "properties": [prop.name for prop in model.properties],
+        "reductions": ["partial-order"] if reduce else [],
+        "fingerprint bits": bits,
+        BRANCHING: dict(system.branch_limits),
+    }
+
+
+def checkpoint_file(options: EngineOptions) -> Path | None:
+    """Return the manifest in the checkpoint folder, or None if there is none."""
+    if options.checkpoint is None:
+        return None
+    from .engines.compiled.storage.manifest import MANIFEST
+
+    path = Path(options.checkpoint) / MANIFEST
+    return path if path.exists() else None
+
+
+def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
+    """Return the contents of the checkpoint's manifest; empty if it is missing or damaged."""
+    if (path := checkpoint_file(options)) is not None:
+        from .engines.compiled.storage.manifest import read_checkpoint
+        from .engines.compiled.storage.store import StoreError
+
+        with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
+            return read_checkpoint(path)[1]
+    return {}
+
+
+def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: bool) -> None:
+    """Have the builder make the same steps as the search that wrote the checkpoint.
+
+    The steps depend on the stored branch limits, which bound each step's number of outcomes.
+    `is_local` is false for an engine with workers.
+    Raises UsageError if the model has no source files to hash.
+    """
+    system = builder.system
+    # Without `resume`, workers use the folder only to share files, so edits do not matter.
+    is_only_shared_folder = not is_local and not options.resume
+    if options.checkpoint is not None and system.digest() is None and not is_only_shared_folder:
+        raise UsageError(
+            "checkpoint needs the model's sources to detect edits: pass its file or"
+            " 'package.module:function' instead of an object"
+        )
+    if checkpoint_file(options) is not None:
+        limits = stored_checkpoint(options).get("about", {}).get(BRANCHING) or {}
+        builder.system = system.with_branch_limits(limits)
+    elif options.resume:
+        LOG.warning("note: %s holds no checkpoint yet; starting a new search", options.checkpoint)
+
+
+def lock_checkpoint(options: EngineOptions) -> AbstractContextManager[None]:
+    """Keep other searches out of the checkpoint folder. Raises FileError if it is in use."""
+    if options.checkpoint is None or "://" in str(options.checkpoint):  # a URI is no folder
+        return nullcontext()
+    return exclusive(Path(options.checkpoint))
+
+
+@contextmanager
+def discarded_on_rebuild(options: EngineOptions) -> Iterator[None]:
+    """Drop the checkpoint if the block requests a rebuild: it has the old step indices."""
+    try:
+        yield
+    except RebuildModel:
+        if (path := checkpoint_file(options)) is not None:
+            path.unlink()
+        raise
+
+
+def library_inputs(builder: ModelBuilder) -> dict[str, str]:
+    """Return the libraries' hashes, as inputs that a stored search must match to be resumed."""
+    return {f"checksum of {name}": value for name, value in builder.library_hashes().items()}

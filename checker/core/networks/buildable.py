@@ -1,0 +1,45 @@
+"""The part of a network's system that decides which model is built from it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.system.system import (
+    ONLY_CHECK,
+    System,
+)
+from roamcheck.model.compiler.faults.ticks import Scale, scale_of
+from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.network import Network
+from roamcheck.nodes.errors import (
+    UsageError,
+)
+
+if TYPE_CHECKING:
+    pass
+
+
+@dataclass(frozen=True, repr=False)
+class BuildableNetwork(System):
+    """The part of a `NetworkSystem` that decides which model is built from it."""
+
+    network: Network
+    # Whether states that differ only in dict order are merged; see `model/classes/merging.py`.
+    merges_dicts: bool = field(default=False, kw_only=True)
+    # Steps that raise at these places are pruned.
+    excluded_failures: tuple[str, ...] = field(default=(), kw_only=True)
+    # Why `Network.symmetric` is not used; None if it is.
+    symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
+    pairing: Pairing = field(default=Pairing.DISTINCT, kw_only=True)
+
+    @property
+    def scale(self) -> Scale | None:
+        """The unit in which the model counts time; None if it is not timed."""
+        return None if self.network.latency is None else scale_of(self.network, self.branch_limits)
+
+    def refuse_programs(self, feature: str, advice: str) -> None:
+        for blueprint in self.network.blueprints():
+            if blueprint.kind._is_program:
+                name = blueprint.kind.__name__
+                raise UsageError(f"{feature} cannot take a Program, such as {name}: {advice}")

@@ -1,0 +1,82 @@
+"""What a result says about a network besides the verdicts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.core.system.system import (
+    OtherMeaning,
+    Review,
+)
+from roamcheck.checker.core.verdicts.unreached import Unreached
+from roamcheck.checker.core.verdicts.verdict import Exploration
+from roamcheck.model.compiler.guards import NetworkGuards
+from roamcheck.model.compiler.network_compiler import NetworkCompiler
+from roamcheck.model.compiler.network_layout import Pairing
+from roamcheck.model.compiler.properties import (
+    ambiguous_pairs,
+)
+from roamcheck.model.interface import Model
+from roamcheck.nodes.analysis.handler_code import HandlerFunction
+from roamcheck.nodes.recording import Recorder
+from roamcheck.nodes.values.set_order import SkippedOrders
+
+from .buildable import BuildableNetwork
+from .unreached import SearchGaps, missed_lines
+from .warnings import as_caveat, network_warnings
+
+if TYPE_CHECKING:
+    from roamcheck.model.classes.lowering import Lowering
+
+
+@dataclass(frozen=True)
+class NetworkReview(Review):
+    """The fields are those of the `NetworkBuilder`."""
+
+    system: BuildableNetwork
+    compiler: NetworkCompiler | None
+    lowering: Lowering | None
+    guards: NetworkGuards
+    recorder: Recorder | None
+    handler_functions: Sequence[HandlerFunction]
+    verify: Callable[[], None]
+
+    def warnings(self, model: Model | None, exploration: Exploration | None) -> Iterator[str]:
+        yield from self.system.symmetry_notes()
+        yield from map(as_caveat, self.guards.warnings())
+        yield from network_warnings(model, exploration, self.compiler, self.lowering)
+
+    def doubts(self) -> Iterator[str]:
+        self.verify()
+        class_guards = [] if self.lowering is None else [self.lowering.nodes.guards]
+        for guards in (*class_guards, *self.guards.in_use()):
+            yield from map(as_caveat, guards.doubts())
+
+    def other_meanings(self) -> Iterator[OtherMeaning]:
+        for name, old, new in ambiguous_pairs(self.compiler) if self.compiler else ():
+            yield OtherMeaning(
+                name,
+                system=replace(self.system, pairing=Pairing.SAME, selected=(name,)),
+                condition=f"{old!r} and {new!r} were one node instead of two",
+                advice="to mean one, use one name; to mean two, give the response both",
+            )
+
+    def has_skipped_orders(self) -> bool:
+        warnings = [*self.guards.warnings()]
+        if self.compiler is not None:
+            warnings += self.compiler.handler_warnings()
+        if self.lowering is not None:
+            warnings += self.lowering.own_warnings()
+        return any(isinstance(warning, SkippedOrders) for warning in warnings)
+
+    def unreached(self, model: Model, exploration: Exploration) -> Iterator[Unreached]:
+        if self.recorder is None or self.compiler is None:
+            return
+        self.verify()
+        symmetric = () if self.system.symmetry_obstacle else self.system.network.symmetric
+        gaps = SearchGaps(self.compiler, model, exploration, symmetric)
+        yield from gaps.handlers()
+        yield from gaps.faults()
+        yield from missed_lines(self.handler_functions, self.recorder)

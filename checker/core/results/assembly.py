@@ -1,0 +1,172 @@
+"""Make a `Result` of an engine's verdicts, and combine the results of several searches."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+
+from roamcheck.checker.core.system.system import ModelBuilder
+from roamcheck.checker.core.traces.widened import ImpossibleTiming
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure
+from roamcheck.checker.core.verdicts.findings import path_to_failure
+from roamcheck.checker.core.verdicts.stats import Stats
+from roamcheck.checker.core.verdicts.unreached import Caveat, Unreached
+from roamcheck.checker.core.verdicts.verdict import (
+    LIVENESS_KINDS,
+    NO_FAIR_EXECUTION,
+    NO_INITIAL_STATE,
+    Counterexample,
+    Exploration,
+    Holds,
+    Mistimed,
+    Reachable,
+    Unknown,
+    Unreachable,
+    Verdict,
+    path_of,
+)
+from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import ReplayMismatch
+
+from .replay import build_trace
+from .result import PropertyResult, Result
+
+
+def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
+    """Return the path to a handler's exception. Any other error in a step is raised.
+
+    Returns None if no step raised. The path is the steps that lead to the failing state, followed
+    by the step that raised.
+    """
+    failed = exploration.failed
+    if failed is None:
+        return None
+    if not is_handler_failure(model, failed.cause):
+        raise failed.cause
+    return path_to_failure(failed)
+
+
+def shortest_traces(model: Model, exploration: Exploration) -> Iterator[str]:
+    """Yield the properties whose trace the engine guarantees to be a shortest one."""
+    has_marks = any(p.leaves_marks and p.name in exploration.paths for p in model.properties)
+    for prop in model.properties:
+        # A liveness counterexample is known to be shortest only if the whole graph was seen.
+        is_settled = (exploration.complete and not has_marks) or prop.kind not in LIVENESS_KINDS
+        if is_settled and prop.name not in exploration.not_shortest:
+            yield prop.name
+
+
+def make_result(
+    builder: ModelBuilder,
+    engine: str,
+    model: Model | None,
+    verdicts: Mapping[str, Verdict],
+    stats: Stats,
+    *,
+    shortest: Collection[str] = (),
+    exploration: Exploration | None = None,
+) -> Result:
+    """Return the result for an engine's verdicts. A trace that fails to replay is not reported.
+
+    `shortest` names the properties whose trace is known to be a shortest one. `model` is None if
+    nothing could be checked. `exploration` is the outcome of an exhaustive search, and is used for
+    warnings.
+    """
+    system = builder.system
+    review = builder.review()
+    properties = {}
+    disagreements = []
+    seed = None if stats.sampling is None else stats.sampling.seed
+    declared = () if model is None else model.properties
+    # A property without predicates was never evaluated. Its note says why it holds vacuously.
+    unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
+    for name, verdict in (review.all_verdicts(verdicts) | dict(verdicts)).items():
+        if isinstance(verdict, Holds) and unmatched.get(name):
+            verdict = Holds(unmatched[name])
+        # These two verdicts mean that the bounds excluded everything, so name the bounds.
+        if model is not None and verdict in (NO_FAIR_EXECUTION, NO_INITIAL_STATE):
+            assert isinstance(verdict, Unknown)
+            verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
+        trace = None
+        path = path_of(verdict)
+        if path is not None and model is not None:
+            try:
+                trace = build_trace(system, model, path, name, engine=engine, seed=seed)
+            except ImpossibleTiming as impossible:
+                why = f"no finer tick was in reach; for the path found, {impossible.conflict}"
+                verdict = Mistimed(why, impossible.conflict, path.length)
+            except ReplayMismatch as mismatch:
+                verdict = Unknown(f"the engine's counterexample does not replay: {mismatch}")
+                disagreements.append(f"{name}: {verdict.why}")
+            else:
+                # A path to a reachability goal is a witness, not a violation.
+                verdict = Reachable(path) if trace.is_witness else verdict
+        properties[name] = PropertyResult(
+            verdict,
+            trace,
+            shortest=bool(trace) and name in shortest,
+            required=system.is_required(name) or name in system.selected,
+            bounds=stats.bounds if isinstance(verdict, Holds | Unreachable) else None,
+        )
+    unreached: tuple[Unreached, ...] = ()
+    if model is not None and exploration is not None and exploration.complete:
+        unreached = tuple(review.unreached(model, exploration))
+    vacuous = [Caveat(entry) for entry in unreached if entry.is_vacuous]
+    return Result(
+        system,
+        engine,
+        properties,
+        stats=stats,
+        model=model,
+        warnings=(*vacuous, *review.warnings(model, exploration)),
+        unreached=unreached,
+        disagreements=tuple(disagreements),
+        uncovered_guards=review.uncovered_guards(),
+    )
+
+
+def combine(earlier: Result, later: Result) -> Result:
+    """Return the verdicts and counts of the later search, with the traces of both.
+
+    `earlier` ended at an exception in a handler, and `later` searched again without the steps that
+    raise there. Further exceptions are listed as `no_exception-2`, `no_exception-3` and so on.
+    """
+    properties = {
+        name: best_result(prop, later[name]) if prop.failure is None else prop
+        for name, prop in earlier.properties.items()
+    }
+    if later.failure is not None:
+        properties[f"{NO_EXCEPTION}-{len(earlier.failures) + 1}"] = later[NO_EXCEPTION]
+    return replace(
+        later,
+        system=earlier.system.with_branch_limits(later.system.branch_limits),  # no exclusions
+        properties=properties,
+        disagreements=(*earlier.disagreements, *later.disagreements),
+    )
+
+
+def best_result(earlier: PropertyResult, later: PropertyResult) -> PropertyResult:
+    """Merge one property's results from a search that hit an exception and from its repetition.
+
+    The `later` search pruned the steps that raise. The shorter trace wins. Without any trace, the
+    later verdict applies, and a decided one is marked as not covering executions that raise.
+    """
+    if earlier.trace is not None and (
+        later.trace is None or earlier.trace.length < later.trace.length
+    ):
+        return earlier
+    if isinstance(later.verdict, Unknown) and later.verdict.why.startswith(NO_FAIR_EXECUTION.why):
+        reason = "every fair execution raises an exception or leaves the bounds"
+        return replace(later, verdict=Unknown(reason))
+    if later.trace is not None or isinstance(later.verdict, Unknown):
+        return later
+    return replace(later, excludes_exceptions=True)
+
+
+def stopped_by(result: Result, cause: BaseException) -> Result:
+    """Return the result so far, with why the search could not go on."""
+    if isinstance(cause, KeyboardInterrupt):
+        return replace(result, stats=replace(result.stats, interrupted=True))
+    search = "the search beyond the exception" if result.failure else "the rest of the search"
+    warning = f"{search} failed: {str(cause) or type(cause).__name__}"
+    return replace(result, warnings=(*result.warnings, warning))

@@ -39,6 +39,8 @@ RECEIVER_DOWN = "receiver down"
 LOST = "lost"
 DUPLICATED = "duplicated"
 DIAL_DROPPED = "dial dropped"
+# The causes of a partition. A direction's slot holds them as bits, because they heal separately.
+BY_MOVE, BY_BUDGET = 1, 2
 
 
 def blocked_by(causes: int) -> str:

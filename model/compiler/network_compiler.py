@@ -8,7 +8,7 @@ A network thus pays only for the slots and steps that it uses.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import cache, cached_property, partial
 from typing import Any
@@ -40,7 +40,8 @@ from .branching import EffectCache
 from .budget import BudgetCost, depends_on_fairness
 from .dialling import Queue, peers_of
 from .execution import Outcome, StepExecution
-from .faults.registry import FAULTS
+from .faults.base import Fault
+from .faults.registry import used_faults
 from .hints import ReductionHints
 from .layout import BUDGET, Accesses, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
@@ -66,8 +67,6 @@ RESETS = "moves that reset a node"  # a branch limit, set once the ORIGIN slot i
 
 class NetworkCompiler(NetworkLayout):
     """Builds the steps and initial states of a user-defined network."""
-
-    fault_types: Sequence[Any] = FAULTS
 
     def __init__(
         self,
@@ -95,6 +94,9 @@ class NetworkCompiler(NetworkLayout):
             keeps_delivered=self.keeps_delivered,
             effect_cache=self.effect_cache,
         )
+
+    def fault_types(self) -> Iterable[type[Fault]]:
+        return used_faults(self.net)
 
     @cached_property
     def changing_nodes(self) -> list[str]:

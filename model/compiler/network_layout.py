@@ -7,7 +7,7 @@ those.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import Flag, auto
 from functools import cached_property, partial
@@ -94,7 +94,6 @@ class NetworkLayout(NodeLayout):
     """Derives the slots that a `Network` needs. Raises ModelError if the network is invalid."""
 
     execution_class = StepExecution
-    fault_types: Sequence[Any] = ()  # those that a network may use
     branch_limits: Mapping[str, int] = MappingProxyType({})
     pairing = Pairing.DISTINCT
 
@@ -154,7 +153,7 @@ class NetworkLayout(NodeLayout):
         # Both directions of each link that a move, a node or the `disconnects` budget can break.
         self.breakable_links = both_directions([*closed, *self.failing_links()])
         # The optional semantics that this network uses, and the initial values of their slots.
-        self.faults = [kind(self) for kind in self.fault_types if kind.is_used(net)]
+        self.faults = [kind(self) for kind in self.fault_types()]
         self.fault_slots = {name: v for fault in self.faults for name, v in fault.slots().items()}
 
         # `run` always sets `has_dialling`, and cannot rebuild the model when a node is reset.
@@ -185,6 +184,10 @@ class NetworkLayout(NodeLayout):
             has_dialling=has_dialling,
         )
         super().__init__(nodes, self.slot_names(nodes, policy), policy, monitors)
+
+    def fault_types(self) -> Iterable[Any]:
+        """Return the subclasses of `Fault` that add their slots and steps to this layout."""
+        return ()
 
     @cached_property
     def participants(self) -> list[str]:

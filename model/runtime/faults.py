@@ -9,6 +9,7 @@ from roamcheck.model.compiler.durations import MICROSECONDS, parse_duration
 from roamcheck.model.compiler.faults.crashes import Crashes
 from roamcheck.model.compiler.faults.disconnects import Disconnects
 from roamcheck.model.compiler.faults.partitions import Partitions
+from roamcheck.model.compiler.faults.registry import used_faults
 from roamcheck.model.compiler.faults.tcp import Tcp
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.compiler.network_layout import NetworkLayout
@@ -18,13 +19,13 @@ TIMEOUT = "connection timeout"  # the one fault that has no budget
 
 
 def uses_tcp(layout: NodeLayout) -> bool:
-    return isinstance(layout, NetworkLayout) and Tcp.is_used(layout.net)
+    return isinstance(layout, NetworkLayout) and layout.net.transport == "tcp"
 
 
 def has_faults(layout: NodeLayout) -> bool:
     """Return whether the network has tcp, partitions or a fault budget."""
     kinds = Tcp, Crashes, Partitions, Disconnects
-    return isinstance(layout, NetworkLayout) and any(kind.is_used(layout.net) for kind in kinds)
+    return isinstance(layout, NetworkLayout) and any(k in kinds for k in used_faults(layout.net))
 
 
 def latency_range(layout: NodeLayout) -> tuple[float, float] | None:

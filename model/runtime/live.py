@@ -83,7 +83,8 @@ class TcpStart(StepExecution):
 class SocketLayout(NetworkCompiler):
     """A layout without slots for faults and time, which real sockets and clocks provide."""
 
-    fault_types = ()
+    def fault_types(self) -> tuple[()]:
+        return ()
 
     def begin_step(self, values: Mapping[SlotName, Any]) -> StepExecution:
         return (TcpStart if self.net.transport == "tcp" else StepExecution)(self, values)

@@ -16,7 +16,7 @@ from roamcheck.checker.core.verdicts.diagnosis import Factor
 from roamcheck.checker.core.verdicts.verdict import StepFailed
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.durations import format_microseconds
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.interface import NodeState

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.model.compiler.bounds import StateConstraints
 from roamcheck.model.compiler.channels import sort_key
 from roamcheck.model.compiler.execution import Outcome
-from roamcheck.model.compiler.faults.registry import FAULTS
+from roamcheck.model.compiler.faults.base import Fault
 from roamcheck.model.compiler.faults.timer_resets import TimerResets
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties
@@ -101,9 +101,6 @@ class OneOutcomeFactory(StepFactory):
 class LiveCompiler(NetworkCompiler):
     """Builds steps that call handlers as plain Python does: no purity guard, memo or set order."""
 
-    # Its bits only tell fairness classes apart, and need nodes that can be compared.
-    fault_types = tuple(kind for kind in FAULTS if kind is not TimerResets)
-
     def __init__(
         self,
         net: Network,
@@ -120,6 +117,10 @@ class LiveCompiler(NetworkCompiler):
         self.answered: tuple[HandlerCall, Sequence[Any]] | None = None
         limits = {DISTINCT_MESSAGES: branch_limits.get(DISTINCT_MESSAGES, 1)}
         self.factory = OneOutcomeFactory(self, limits, keeps_delivered=self.keeps_delivered)
+
+    def fault_types(self) -> list[type[Fault]]:
+        # The bits of TimerResets only tell fairness classes apart, and need comparable nodes.
+        return [kind for kind in super().fault_types() if kind is not TimerResets]
 
     def pick_one(self, options: Sequence[Any]) -> Sequence[Any]:
         """Return a list of the option that the script picks; empty if there is none."""

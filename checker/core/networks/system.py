@@ -21,8 +21,7 @@ from roamcheck.checker.core.verdicts.failures import format_error
 from roamcheck.model import formats
 from roamcheck.model.compiler.budget import FaultBudget, key_label
 from roamcheck.model.compiler.faults.registry import fault_model
-from roamcheck.model.compiler.faults.ticks import without_widening
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import model_tick, without_widening
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties, lambda_location

@@ -10,13 +10,14 @@ from roamcheck.checker.core.verdicts.unreached import Unreached
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.model.compiler.budget import FaultBudget, Names
 from roamcheck.model.compiler.cut_offs import BUDGET_ACTIONS, Call
-from roamcheck.model.compiler.faults.partitions import BY_BUDGET, BY_MOVE
 from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Crash, Partition, Walk
 from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_code, handler_names
 from roamcheck.nodes.recording import (
+    BY_BUDGET,
+    BY_MOVE,
     DUPLICATED,
     LINK_DOWN,
     LOST,

@@ -30,7 +30,7 @@ from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.channels import Ended, Opening, Timed
 from roamcheck.model.compiler.dialling import DIALLED, Dial, Request, sends_of
 from roamcheck.model.compiler.durations import format_microseconds
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.segments import Post, Segment

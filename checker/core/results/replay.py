@@ -19,8 +19,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_fa
 from roamcheck.checker.core.verdicts.verdict import Counterexample
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.compiler.faults.ticks import Scale, is_widened, scale_of
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import Scale, is_widened, model_tick, scale_of
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState

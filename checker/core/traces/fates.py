@@ -13,7 +13,7 @@ from itertools import takewhile
 from typing import Any, Protocol
 
 from roamcheck.checker.core.wording.published import message_data, message_kind
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState, method_of

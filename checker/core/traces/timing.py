@@ -23,7 +23,7 @@ from math import gcd
 from typing import NamedTuple
 
 from roamcheck.model.compiler.durations import format_microseconds
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model, State
 
 from .countdowns import Countdowns, ExecutedStep

@@ -26,8 +26,7 @@ from roamcheck.checker.core.wording.paths import excerpt
 from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.compiler.faults.ticks import is_widened
-from roamcheck.model.compiler.faults.time import model_tick
+from roamcheck.model.compiler.faults.ticks import is_widened, model_tick
 from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
@@ -19,16 +18,12 @@ from roamcheck.nodes.interface import NodeState
 Append = Callable[[Any, tuple[Any, ...]], Value]
 
 
-class Fault(ABC):
-    """Every method but `is_used` has a default that changes nothing."""
+class Fault:
+    """Every method has a default that changes nothing."""
 
     def __init__(self, layout: NetworkLayout) -> None:
         self.layout = layout
         self.net = layout.net  # the layout has no slots yet
-
-    @staticmethod
-    @abstractmethod
-    def is_used(net: Network) -> bool: ...
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str | None:

@@ -22,10 +22,6 @@ QUEUES = {
 
 class Capacity(Fault):
     @staticmethod
-    def is_used(net: Network) -> bool:
-        return net.capacity != ALL
-
-    @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         return f"queues stay within capacity={net.capacity}"
 

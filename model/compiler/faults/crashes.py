@@ -25,10 +25,6 @@ def recovering(node: str) -> SlotName:
 
 class Crashes(Fault):
     @staticmethod
-    def is_used(net: Network) -> bool:
-        return bool(FaultBudget(net, "crashes"))
-
-    @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         budget = FaultBudget(net, "crashes")
         counts = " and ".join(

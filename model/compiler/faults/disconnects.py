@@ -22,10 +22,6 @@ REMAINING = ("disconnects",)
 
 class Disconnects(Fault):
     @staticmethod
-    def is_used(net: Network) -> bool:
-        return bool(FaultBudget(net, "disconnects"))
-
-    @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         budget = FaultBudget(net, "disconnects")
         return " and ".join(

@@ -14,22 +14,16 @@ from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Heal, Move, Network, Partition
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.recording import blocked_by
+from roamcheck.nodes.recording import BY_BUDGET, BY_MOVE, blocked_by
 
 from .base import Fault, at_most, used_up
 
-# A direction's slot holds the causes of its blocking as bits, because they heal separately.
-BY_MOVE, BY_BUDGET = 1, 2
 STATUS = ("partitions",)  # the remaining budget, and the causes of the current partitions
 BUDGETED = ("budget", "partitions")
 MAX_SPLIT_NODES = 10  # n nodes have about 1.5 × 2^n splits
 
 
 class Partitions(Fault):
-    @staticmethod
-    def is_used(net: Network) -> bool:
-        return bool(net.partitions) or any(isinstance(m, Partition | Heal) for m in net.all_moves())
-
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str | None:
         ending = "which heals" if net.partitions == 1 else "one at a time, and each heals"

@@ -2,30 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
-from roamcheck.model.compiler.budget import FaultBudget
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.compiler.budget import FaultBudget, depends_on_fairness
+from roamcheck.model.network import ALL, Heal, Network, Partition
 
 from .base import Fault, at_most
-from .capacity import Capacity
-from .crashes import Crashes
-from .disconnects import Disconnects
-from .partitions import Partitions
-from .tcp import Tcp
-from .time import Time
 from .timer_resets import TimerResets
 
-# Hooks run in this order: Tcp holds what Partitions blocks, and Time watches all earlier steps.
-FAULTS: tuple[type[Fault], ...] = (
-    Crashes,
-    Partitions,
-    Disconnects,
-    Tcp,
-    Capacity,
-    TimerResets,
-    Time,
-)
+
+def used_faults(net: Network) -> Iterator[type[Fault]]:
+    """Yield the faults that a network asks for. The others are not imported.
+
+    Hooks run in this order: Tcp holds what Partitions blocks, and Time guards all earlier steps.
+    """
+    if FaultBudget(net, "crashes"):
+        from .crashes import Crashes
+
+        yield Crashes
+    if has_partitions(net):
+        from .partitions import Partitions
+
+        yield Partitions
+    if FaultBudget(net, "disconnects"):
+        from .disconnects import Disconnects
+
+        yield Disconnects
+    if net.transport == "tcp":
+        from .tcp import Tcp
+
+        yield Tcp
+    if net.capacity != ALL:
+        from .capacity import Capacity
+
+        yield Capacity
+    if net.latency is not None:
+        from .time import Time
+
+        yield Time
+    elif depends_on_fairness(net):
+        yield TimerResets
+
+
+def has_partitions(net: Network) -> bool:
+    """Return whether a budget or a listed move can partition the network, or heal it."""
+    return bool(net.partitions) or any(isinstance(m, Partition | Heal) for m in net.all_moves())
 
 
 def link_faults(net: Network, name: str) -> list[str]:
@@ -51,7 +72,7 @@ def link_faults(net: Network, name: str) -> list[str]:
 def assumed_faults(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
     """Return the phrases that state which faults a valid network assumes."""
     phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
-    phrases += [fault.assumption(net, branch_limits) for fault in FAULTS if fault.is_used(net)]
+    phrases += [fault.assumption(net, branch_limits) for fault in used_faults(net)]
     return [*filter(None, phrases)]
 
 
@@ -59,9 +80,9 @@ def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
     """Return `assumed_faults`, followed by a phrase for the faults that are absent."""
     phrases = assumed_faults(net, branch_limits)
     budgets = {
-        "crashes": Crashes.is_used(net),
+        "crashes": FaultBudget(net, "crashes"),
         "partitions": net.partitions,
-        "disconnects": Disconnects.is_used(net),
+        "disconnects": FaultBudget(net, "disconnects"),
     }
     if absent := [name for name, budget in budgets.items() if not budget]:
         # Join as "a, b or c". A listed move can cause a fault even without a budget.

@@ -80,10 +80,6 @@ class Tcp(Fault):
         self.limit = layout.branch_limits.get(CONNECTIONS, 1)
 
     @staticmethod
-    def is_used(net: Network) -> bool:
-        return net.transport == "tcp"
-
-    @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
         if net.has_programs():
             count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"

@@ -20,7 +20,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from math import gcd
 
-from roamcheck.model.compiler.durations import format_microseconds, parse_duration
+from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
+from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
 from roamcheck.nodes.timing import TICK_DIVIDES as TICK_DIVIDES
 
@@ -115,3 +116,10 @@ def round_ticks(at_most: int) -> Iterator[int]:
     for exponent in reversed(range(len(str(at_most)))):
         ticks = (digit * 10**exponent for digit in (5, 2, 1))
         yield from (tick for tick in ticks if tick <= at_most)
+
+
+def model_tick(model: Model) -> int | None:
+    """Return a model's tick in microseconds, or None if it is not timed."""
+    # In a timed model the last step is the tick.
+    seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
+    return None if seconds is None else round(float(seconds) * MICROSECONDS)

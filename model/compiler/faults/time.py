@@ -23,7 +23,6 @@ from roamcheck.model.compiler.steps import Action, BranchLimitExceeded, SlotValu
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
-    Model,
     Predicate,
     Step,
     StepConstraint,
@@ -58,13 +57,6 @@ class Signal(Enum):
 TICK = Signal.TICK  # appended to a slot to let one tick pass
 
 
-def model_tick(model: Model) -> int | None:
-    """Return a model's tick in microseconds, or None if it is not timed."""
-    # In a timed model the last step is the tick.
-    seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
-    return None if seconds is None else round(float(seconds) * MICROSECONDS)
-
-
 class Time(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
@@ -74,10 +66,6 @@ class Time(Fault):
         latency = parse_duration(self.net.latency, "latency", is_maximum=True)
         self.require_scale_for(*latency)
         self.latency = self.scale.rounded(*latency)  # in ticks
-
-    @staticmethod
-    def is_used(net: Network) -> bool:
-        return net.latency is not None
 
     @staticmethod
     def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:

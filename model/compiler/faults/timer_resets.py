@@ -9,11 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from roamcheck.model.compiler.budget import depends_on_fairness
 from roamcheck.model.compiler.dialling import enqueue
 from roamcheck.model.compiler.execution import Event, StepExecution
 from roamcheck.model.compiler.layout import SlotName
-from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import ClockedState, NodeState
 from roamcheck.nodes.values.identity import is_same
@@ -27,10 +25,6 @@ class TimerResets(Fault):
     Each reset flips a bit in the timer's fairness class, so that no class stays enabled. A node's
     `clocks` hold `(timer,)` for each bit that is set. An event is (node, handler, arguments).
     """
-
-    @staticmethod
-    def is_used(net: Network) -> bool:
-        return net.latency is None and depends_on_fairness(net)
 
     def finish(self, execution: StepExecution) -> None:
         """Flip the bits of the timers that the step postponed; clear those of stopped timers."""

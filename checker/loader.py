@@ -14,23 +14,20 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
 
 from roamcheck.model import formats
-from roamcheck.model.compiler.faults.connections import LANES
-from roamcheck.model.compiler.faults.ticks import TICK_DIVIDES, Scale
-from roamcheck.model.compiler.network_compiler import EXPLICIT, PERSISTENT
+from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.class_caches import forget_classes
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
-from roamcheck.nodes.timing import clock_limits
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 from roamcheck.spec.readings import NAMED_SETS
 
 from .core.loading.factories import as_params, build_network, find_factory, param_texts
 from .core.loading.projects import FILE_TARGET, Project
 from .core.loading.projects import model_errors as model_errors
 from .core.networks import system as networks
-from .core.networks.builder import RELINKS
 from .core.networks.system import UNNAMED, NetworkSystem
 from .core.results.replay import replay_recording, starts_in
 from .core.storage.files import FileError, exists, read_text
@@ -297,8 +294,7 @@ def load_recording(
     variants = [system]
     if "world" not in recording.inputs and not isinstance(target, System):
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
-    # The flag RELINKS builds the model for nodes that open or close links.
-    variants += [variant.with_branch_limits({RELINKS: 1}) for variant in variants]
+    variants += [variant.with_learned(Learned(has_dialling=True)) for variant in variants]
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
     # Programs hold objects from their libraries' caches, such as a parsed URL. Those fill in lazy
     # attributes during a search, so exact digests depend on what the process has run before.
@@ -314,28 +310,29 @@ def load_recording(
 def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:
     """Return the system with what the search that wrote a trace had learned about it.
 
-    `inputs` comes from the trace's header. Each fact is set as a flag in the system's branch
-    limits: how duplicate messages are modelled, the unit of time, and the node classes whose dict
-    order is part of the state. Step indices and states depend on them.
+    `inputs` comes from the trace's header. Step indices and states depend on these facts.
     """
-    learned = [EXPLICIT if inputs.get("explicit_duplicates") else PERSISTENT]
+    from roamcheck.checker.core.storage.branch_limits import read_clocks
+
+    is_explicit = bool(inputs.get("explicit_duplicates"))
+    ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
+    learned = Learned(
+        explicit_duplicates=is_explicit,
+        persistent_messages=not is_explicit,
+        ordered_classes=frozenset(ordered_classes or ()),
+        parallel_connections=inputs.get("lanes") or 1,
+        clocks=read_clocks(inputs.get("clocks") or {}),
+    )
     tick = inputs.get("tick_microseconds")
     if tick and (horizon := inputs.get("horizon_ticks")):
-        system = system.with_branch_limits(Scale(tick, horizon).as_limits())
+        learned |= Scale(tick, horizon).as_learned()
     elif tick:
-        learned.append(f"{TICK_DIVIDES}{tick}")
+        learned |= Learned(durations=frozenset({tick}))
     if system.network.blueprints():
-        from roamcheck.model.classes.merging import KEEPS_ORDER
-
-        ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
-        learned += [KEEPS_ORDER + name for name in ordered_classes or ()]
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
-    system = system.with_branch_limits(clock_limits(inputs.get("clocks") or {}))
     if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
         system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
-    if lanes := inputs.get("lanes"):
-        system = system.with_branch_limits({LANES: lanes})
-    return system.with_branch_limits(dict.fromkeys(learned, 1))
+    return system.with_learned(learned)
 
 
 def with_needed_exclusions(
@@ -418,7 +415,7 @@ def system_for_network_trace(
     unless `any_name` is set.
     """
     if isinstance(target, NetworkSystem):
-        return replace(target, selected=(), branch_limits={})
+        return replace(target, selected=(), learned=NOTHING_LEARNED)
     name = inputs["network"]
     if match := FILE_TARGET.fullmatch(name):  # release 0.1 stored the file with --checkpoint
         name = match[2] or UNNAMED

@@ -13,7 +13,7 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import NamedTuple
 
-from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.learned import Learned, RebuildWith, grown
 
 from .interface import (
     Disabled,
@@ -30,11 +30,12 @@ from .interface import (
 CONDITIONS = attrgetter("footprint", "cost", "only_when_quiescent", "constraints")
 
 
-class BranchLimitExceeded(RebuildModel):
-    """An action has more outcomes than allocated steps, so the model must be rebuilt.
+class BranchLimitExceeded(RebuildWith):
+    """An action needs more steps. Adding them changes no state or effect, so a search can go on."""
 
-    The arguments are the number needed and its key in the branch limits.
-    """
+
+def too_many_outcomes(action: str, outcomes: int, limit: int) -> BranchLimitExceeded:
+    return BranchLimitExceeded(Learned(outcomes={action: grown(limit, outcomes)}))
 
 
 class Effect(NamedTuple):
@@ -121,7 +122,7 @@ class StepGroup(NamedTuple):
     def require_steps(self, outcomes: int) -> None:
         """Raise BranchLimitExceeded, as the first step does, if there are too many outcomes."""
         if outcomes > self.size:
-            raise BranchLimitExceeded(outcomes, self.step.action)
+            raise too_many_outcomes(self.step.action, outcomes, self.size)
 
 
 def step_groups(model: Model) -> list[StepGroup]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
-from .errors import RebuildModel
+from .learned import NOTHING_LEARNED, ClockSetting, Learned, RebuildWith
 
 # The names of a program's timers.
 CLOCK = "<clock>"
@@ -16,14 +16,6 @@ RESUMING = (PAUSED, SPINNING)
 # In timed mode, each tick calls this method of a node with its length in microseconds.
 ELAPSE = "_elapse"
 
-# Keys of the branch limits begin with these.
-OF_CLOCK = "clock of "
-TICK_DIVIDES = "the tick divides "  # and a number of microseconds
-
-
-class NeedsPrecision(RebuildModel):
-    """Code has used more of a clock reading than states record. The argument has new limits."""
-
 
 class Precision:
     """How much of their clocks the nodes of one build remember, and what they turn out to need.
@@ -33,26 +25,35 @@ class Precision:
     """
 
     def __init__(
-        self, limits: Mapping[str, int] | None = None, reasons: Mapping[str, str] = {}
+        self,
+        limits: Mapping[tuple[str, ClockSetting], int] | None = None,
+        reasons: Mapping[str, str] = {},
     ) -> None:
         self.limits = limits
         self.reasons = dict(reasons)
         self.tick: int | None = None  # of a timed model, in microseconds
         self.number: Callable[[float], float] | None = None  # makes the readings of an audit
         # A need is not raised where it is found, since the user's code could catch it.
-        self.needed: dict[str, int] = {}
+        self.needed: Learned | None = None
         self.warnings: dict[str, str] = {}  # the first of each kind
         self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
         self.endless: set[str] = set()  # the nodes whose absolute time never stops
 
-    def need(self, key: str, limit: int) -> None:
+    def need(self, key: tuple[str, ClockSetting], limit: int) -> None:
         if self.limits is not None and limit > self.limits.get(key, 0):
-            self.needed[key] = max(limit, self.needed.get(key, 0))
+            needed = self.needed or NOTHING_LEARNED
+            if limit > needed.clocks.get(key, 0):  # a property may ask in every state
+                self.needed = needed | Learned(clocks={key: limit})
+
+    def need_tick_dividing(self, microseconds: int) -> None:
+        needed = self.needed or NOTHING_LEARNED
+        if self.limits is not None and microseconds not in needed.durations:
+            self.needed = needed | Learned(durations=frozenset({microseconds}))
 
     def verify(self) -> None:
         """Request a rebuild if a result may depend on something that states do not record."""
         if self.needed:
-            raise NeedsPrecision(dict(self.needed)) from None
+            raise RebuildWith(self.needed) from None
 
     def cost_notes(self) -> Iterator[str]:
         for name in sorted(self.endless):
@@ -61,7 +62,3 @@ class Precision:
                 f"{name} uses a clock reading as a plain number{place}, so its absolute time is"
                 " part of the state; if the search does not end, stub that call or set horizon"
             )
-
-
-def clock_limits(branch_limits: Mapping[str, int]) -> dict[str, int]:
-    return {key: limit for key, limit in branch_limits.items() if key.startswith(OF_CLOCK)}

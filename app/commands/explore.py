@@ -71,7 +71,7 @@ def explore(
             system, recording = loader.load_recording(subject, model, protocol)
             trace = loader.replay_loaded(system, recording)
             # Show every property, and allow as many branches per step as the trace's model had.
-            system = replace(system, selected=()).with_branch_limits(trace.system.branch_limits)
+            system = replace(system, selected=()).with_learned(trace.system.learned)
         else:
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
         digests = file_digests(system.source_files())

@@ -43,7 +43,7 @@ class Session:
 
     def __init__(self, system: System, trace: Trace, position: int = 0) -> None:
         # The builder compiles the model, with as many branches per step as the trace's model had.
-        self.builder = system.with_branch_limits(trace.system.branch_limits).builder()
+        self.builder = system.with_learned(trace.system.learned).builder()
         self.trace = trace
         self.position = position  # the number of steps taken
         self.done = False  # set when the user quits

@@ -28,6 +28,8 @@ def checkpoint_inputs(
     builder: ModelBuilder, model: Model, reduce: bool, bits: int
 ) -> dict[str, Any]:
     """Return everything that the stored states depend on."""
+    from .storage.branch_limits import as_branch_limits
+
     system = builder.system
     return {
         "version": version(),
@@ -37,7 +39,7 @@ def checkpoint_inputs(
         "properties": [prop.name for prop in model.properties],
         "reductions": ["partial-order"] if reduce else [],
         "fingerprint bits": bits,
-        BRANCHING: dict(system.branch_limits),
+        BRANCHING: as_branch_limits(system.learned),
     }
 
 
@@ -78,8 +80,10 @@ def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: 
             " 'package.module:function' instead of an object"
         )
     if checkpoint_file(options) is not None:
+        from .storage.branch_limits import from_branch_limits
+
         limits = stored_checkpoint(options).get("about", {}).get(BRANCHING) or {}
-        builder.system = system.with_branch_limits(limits)
+        builder.system = system.with_learned(from_branch_limits(limits))
     elif options.resume:
         LOG.warning("note: %s holds no checkpoint yet; starting a new search", options.checkpoint)
 

@@ -17,18 +17,17 @@ from typing import NoReturn
 
 from roamcheck.model.compiler.faults.ticks import (
     FEW_TICKS,
-    LONGEST,
     Scale,
     exact_scale,
     round_ticks,
 )
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
+from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.violation import Violation
 
 from .engines import auto
 from .networks.buildable import BuildableNetwork
-from .networks.builder import ChangeScale
 from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
 from .support.options import EngineOptions
@@ -136,7 +135,7 @@ class Refinement:
                 raise
             if (scale := self.affordable_exact()) is None:
                 raise
-            raise ChangeScale(scale) from None
+            raise RebuildWith(scale.as_learned()) from None
 
     def without(self, conflict: Conflict) -> Scale | None:
         """Return the scale to try after a conflict; None if it would have too many ticks."""
@@ -150,19 +149,19 @@ class Refinement:
     def exact(self) -> Scale:
         system = self.builder.system
         assert isinstance(system, BuildableNetwork)
-        return exact_scale(system.network, system.branch_limits)
+        return exact_scale(system.network, system.learned)
 
     def affordable_exact(self) -> Scale | None:
         """Return the exact scale, unless a duration is known to take very many of its ticks."""
         exact = self.exact()
-        longest = self.builder.system.branch_limits.get(LONGEST, 0)
+        longest = self.builder.system.learned.longest_duration
         return exact if longest <= AFFORDABLE_TICKS * exact.tick else None
 
     def restart(self, scale: Scale, result: Result) -> NoReturn:
         """Keep what `result` has decided, and have the builder repeat the search on `scale`."""
         self.builder.verify()
         self.settled |= {n: prop for n, prop in result.properties.items() if not prop.undecided}
-        raise ChangeScale(scale)
+        raise RebuildWith(scale.as_learned())
 
     def scale_without_paths(self, findings: Sequence[Finding], model: Model) -> Scale | None:
         """Return a finer scale if a running search has found an impossible path."""

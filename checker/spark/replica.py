@@ -148,4 +148,4 @@ def load_in_order(load: Callable[[], System], order: Mapping[str, list[str]], li
         return system
     with system.imports():
         reordered = system.assuming(**changes)
-    return reordered.with_branch_limits(system.branch_limits)
+    return reordered.with_learned(system.learned)

@@ -27,6 +27,7 @@ from roamcheck.checker.core.system.system import System, json_digest
 from roamcheck.model.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.learned import Learned
 
 if TYPE_CHECKING:
     from roamcheck.checker.cluster.pickling import PickledObject
@@ -98,10 +99,10 @@ class ShippedObject(ShippedTarget):
 
 @dataclass(frozen=True, repr=False)
 class ShippedSystem(ShippedTarget):
-    """A loaded model with its parameters, assumptions, selected properties and branch limits."""
+    """A loaded model with its parameters, assumptions, selected properties and learned facts."""
 
     target: ShippedTarget
-    branch_limits: Mapping[str, int]
+    learned: Learned
     params: Mapping[str, str] = field(default_factory=dict)
     assumptions: Mapping[str, Any] = field(default_factory=dict)
     attributes: Mapping[str, Any] = field(default_factory=dict)
@@ -121,7 +122,7 @@ class ShippedSystem(ShippedTarget):
             raise ShippingError(
                 f"{system.name} has other settings on an executor than on the driver"
             )
-        return loader.load(system.with_branch_limits(self.branch_limits), **options)
+        return loader.load(system.with_learned(self.learned), **options)
 
 
 def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> ShippedTarget:
@@ -171,7 +172,7 @@ def ship_system(system: System) -> ShippedSystem:
             shipped = ship_object(replace(system, project=None, import_context=None), ())
         target = replace(shipped, original=system)
     digest = json_digest([system.settings(), target.digest])
-    return ShippedSystem(digest, target, system.branch_limits, *settings)
+    return ShippedSystem(digest, target, system.learned, *settings)
 
 
 def is_reloadable(system: NetworkSystem, project: Project) -> bool:

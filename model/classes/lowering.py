@@ -27,8 +27,9 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.segments import Surroundings
-from roamcheck.nodes.timing import Precision, clock_limits
+from roamcheck.nodes.timing import Precision
 from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import sample_warning
 from roamcheck.nodes.values.snapshot import ObjectLayer
@@ -38,7 +39,7 @@ from .calls import NodeDefinition
 from .merging import Merger
 from .packets import Packer
 from .table import LocalState, LocalStateTable
-from .views import FRESH_COPIES, NO_POOLS, Views
+from .views import Views
 
 # A node gets a hint about dict order if it has more local states than both of these.
 MANY_STATES = 1_000
@@ -129,18 +130,17 @@ class ClassNodes:
     def called_stubs(self) -> set[str]:
         return {path for stubs in self.stubs.values() for path in stubs.called}
 
-    def set_precision(self, branch_limits: Mapping[str, int]) -> None:
+    def set_precision(self, learned: Learned) -> None:
         """Have the clocks of programs remember what earlier builds have found to matter."""
         if not self.network.has_programs():
             return
-        limits = clock_limits(branch_limits)
-        if limits != self.precision.limits:  # that changes which local states are equal
-            self.precision = Precision(limits, self.precision.reasons)
+        if learned.clocks != self.precision.limits:  # that changes which local states are equal
+            self.precision = Precision(learned.clocks, self.precision.reasons)
             self.table = self.new_table(self.table.may_merge)
             vars(self).pop("initial_states", None)
-        self.precision.needed.clear()
+        self.precision.needed = None
         if self.network.latency is not None:
-            self.precision.tick = exact_scale(self.network, branch_limits).tick
+            self.precision.tick = exact_scale(self.network, learned).tick
 
     def validate_class(self, kind: type[Node], *earlier: type[Node]) -> list[str]:
         """Return the warnings about a class, whose nodes had these before. Raises ModelError."""
@@ -218,21 +218,20 @@ class Lowering:
     """One build of a network with snapshots for its class nodes and packets for its messages.
 
     A snapshot is an immutable value that stands for a node object, and a packet is one for a
-    mutable message. `network` is the converted network. `branch_limits` has a key for each
-    optimistic assumption that an earlier build found false. `excluded` has the places of handler
+    mutable message. `network` is the converted network. `excluded` has the places of handler
     exceptions that were already reported.
     """
 
-    def __init__(
-        self, nodes: ClassNodes, branch_limits: Mapping[str, int], excluded: Collection[str]
-    ) -> None:
+    def __init__(self, nodes: ClassNodes, learned: Learned, excluded: Collection[str]) -> None:
         self.nodes = nodes
-        nodes.set_precision(branch_limits)
+        nodes.set_precision(learned)
         # Gives node states that differ only in dict order the same snapshot.
-        self.merger = Merger(nodes.table, branch_limits, excluded)
+        self.merger = Merger(nodes.table, learned, excluded)
         # Properties reuse one copy of each node state, unless a build saw one change its copy.
-        shares_copies = nodes.table.may_merge and FRESH_COPIES not in branch_limits
-        self.views = Views(nodes.packer, shares_copies, has_pools=NO_POOLS not in branch_limits)
+        shares_copies = nodes.table.may_merge and not learned.properties_change_arguments
+        self.views = Views(
+            nodes.packer, shares_copies, has_pools=not learned.properties_read_dict_order
+        )
         self.inspected: object = None  # the progress at the last analysis
         original = nodes.network
         initial = [

@@ -11,15 +11,10 @@ from collections.abc import Callable, Container, Hashable, Mapping
 from functools import cached_property, partial
 from typing import Any, NoReturn
 
-from roamcheck.model.compiler.steps import (
-    CHANGES_CLASS,
-    GAINS_HANDLER,
-    UNRETRIEVED,
-    BranchLimitExceeded,
-)
 from roamcheck.nodes.class_node import Node, has_handler
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
+from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised, as_pair
 from roamcheck.nodes.values.forms import digest, former_form
@@ -39,7 +34,6 @@ from .table import (
     observes_sends,
 )
 
-KEEPS_ORDER = "dict order of "  # with a class name, a key of the branch limits
 MAX_TEXT_LENGTH = 400
 
 
@@ -169,15 +163,12 @@ class Merger:
     """Groups node states that differ only in dict order, and checks that they behave alike.
 
     Each group is a *snapshot*, and its states are its *variants*. `table` runs the handlers.
-    `branch_limits` has a key for each class whose dict order an earlier build found to matter.
     `excluded` has the places of handler exceptions that were already reported.
     """
 
-    def __init__(
-        self, table: LocalStateTable, branch_limits: Container[str], excluded: Container[str]
-    ) -> None:
+    def __init__(self, table: LocalStateTable, learned: Learned, excluded: Container[str]) -> None:
         self.table = table
-        self.branch_limits = branch_limits
+        self.learned = learned
         self.excluded = excluded
         self.by_digest: dict[str, MergedSnapshot] = {}
         self.by_state: dict[LocalState, MergedSnapshot] = {}
@@ -185,13 +176,13 @@ class Merger:
 
     def merges(self, kind: type) -> bool:
         """Return whether this build merges the states of a class that differ only in dict order."""
-        return self.table.may_merge and KEEPS_ORDER + kind.__name__ not in self.branch_limits
+        return self.table.may_merge and kind.__name__ not in self.learned.ordered_classes
 
     def snapshot(self, state: LocalState) -> MergedSnapshot:
         """Return a state's snapshot. A new variant must match all that was applied to it."""
         if state not in self.by_state:
-            if state.unretrieved and UNRETRIEVED not in self.branch_limits:
-                raise BranchLimitExceeded(1, UNRETRIEVED)  # which adds a property
+            if state.unretrieved and not self.learned.has_unretrieved_exceptions:
+                raise RebuildWith(Learned(has_unretrieved_exceptions=True))  # which adds a property
             digest = state.unordered_digest if self.merges(state.definition.kind) else state.digest
             if (snapshot := self.by_digest.get(digest)) is None:
                 snapshot = self.by_digest[digest] = MergedSnapshot(self, digest, state)
@@ -262,15 +253,12 @@ class Merger:
 
         Properties must range over the node, and the handlers that it gains need steps.
         """
-        flags = [CHANGES_CLASS + old.__name__]
-        flags += [
-            GAINS_HANDLER + event
-            for event in (*METHODS, "act")
-            if has_handler(new, event) and not has_handler(old, event)
-        ]
-        for flag in flags:
-            if flag not in self.branch_limits:
-                raise BranchLimitExceeded(1, flag)
+        if old.__name__ not in self.learned.changing_classes:
+            raise RebuildWith(Learned(changing_classes=frozenset({old.__name__})))
+        for event in (*METHODS, "act"):
+            is_gained = has_handler(new, event) and not has_handler(old, event)
+            if is_gained and event not in self.learned.gained_handlers:
+                raise RebuildWith(Learned(gained_handlers=frozenset({event})))
 
     def hides_step(self, state: LocalState, call: HandlerCall, result: Transition) -> bool:
         """Return whether a fair step may change only the order, and so pass for quiescence.
@@ -303,10 +291,5 @@ def result_keys(results: tuple[Any, ...]) -> set[str]:
 
 
 def keep_order(state: LocalState) -> NoReturn:
-    """Request a model in which the states of this node's class are not merged.
-
-    States are merged if they differ only in dict order. The exception makes the checker record the
-    key among its branch limits, rebuild the model and search again.
-    """
-    # The key acts as a flag: only its presence matters, not the limit of 1.
-    raise BranchLimitExceeded(1, KEEPS_ORDER + state.definition.kind.__name__)
+    """Request a model in which dict order tells the states of this node's class apart."""
+    raise RebuildWith(Learned(ordered_classes=frozenset({state.definition.kind.__name__})))

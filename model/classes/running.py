@@ -16,6 +16,7 @@ from typing import Any
 from roamcheck.model.network import Network
 from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot, RandomScripts, RandomSource
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.freezing import digest
@@ -45,7 +46,7 @@ def live_layout(network: Network) -> LiveLayout:
     may = pack_moves(network.may, views)
     lowered = replace(network, nodes=initial, moves=moves, may=may)
     # A running system cannot be rebuilt, so it always has slots for `Open` and `Close` requests.
-    return LiveLayout(lowered, has_dialling=True, objects=views)
+    return LiveLayout(lowered, Learned(has_dialling=True), views)
 
 
 class UnbuiltNode(LiveSnapshot):

@@ -18,9 +18,9 @@ from functools import cache, lru_cache, partial
 from itertools import product
 from typing import Any, NamedTuple
 
-from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.nodes.analysis.field_reads import fields_read
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
+from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.values.identity import PLAIN, attributes, encode_tuple, node_identity
 from roamcheck.nodes.values.snapshot import ObjectLayer, PropertyCall
 
@@ -28,8 +28,6 @@ from .merging import MergedSnapshot, keep_order
 from .packets import Packer
 from .table import LocalState, freeze_node
 
-FRESH_COPIES = "properties that change their arguments"  # a key of the branch limits
-NO_POOLS = "properties that may read dict order"  # likewise
 MAX_RESULTS = 200_000  # memoized per property
 MAX_RESTORED = 4096  # kept for further projections of the same local state
 Fields = tuple[str, ...] | None  # None: the whole node
@@ -217,8 +215,7 @@ class Views(ObjectLayer):
     def require_unchanged(self, states: Iterable[LocalState]) -> None:
         """Request a model that makes fresh copies, if a property has changed a shared one."""
         if any(state.describe_change(self.copies[state]) for state in states):
-            # The key acts as a flag for the rebuild; the limit of 1 is not used.
-            raise BranchLimitExceeded(1, FRESH_COPIES)
+            raise RebuildWith(Learned(properties_change_arguments=True))
 
 
 class ObjectProperty:
@@ -290,11 +287,11 @@ class ObjectProperty:
             raise
         except Exception:
             if is_pooled:
-                raise BranchLimitExceeded(1, NO_POOLS) from None
+                raise RebuildWith(Learned(properties_read_dict_order=True)) from None
             raise
         if len({result is True for result in results}) > 1:
             if is_pooled:
-                raise BranchLimitExceeded(1, NO_POOLS)
+                raise RebuildWith(Learned(properties_read_dict_order=True))
             keep_order(varying[0].variants[0])
         return results
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from roamcheck.model.effects import BranchingAction, BranchLimitExceeded, Effect, Effects
+from roamcheck.model.effects import BranchingAction, Effect, Effects, too_many_outcomes
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -127,7 +127,7 @@ class NodeAction(BranchingAction):
         layout = self.layout
         outcomes = self.outcomes_in(context)
         if len(outcomes) > self.limit:
-            raise BranchLimitExceeded(len(outcomes), self.name)
+            raise too_many_outcomes(self.name, len(outcomes), self.limit)
         # A spare step reports why the whole action is disabled, if it is.
         outcome = outcomes[choice if choice < len(outcomes) else 0]
         if isinstance(outcome, Disabled):

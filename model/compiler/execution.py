@@ -16,8 +16,9 @@ from typing import Any, NamedTuple, Self
 
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
-from roamcheck.nodes.errors import ModelError, RebuildModel
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import Close, Note, Open
+from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN, RECEIVER_DOWN, blocked_by
 from roamcheck.nodes.sends import Raised, ResetTimer, Send
 
@@ -28,10 +29,6 @@ from .validation import require_node
 
 DIALS = (Open, Close)
 Event = tuple[str, str, tuple[Any, ...]]  # a handler call: node, handler, arguments
-
-
-class DiallingDetected(RebuildModel):
-    """A node sent Open or Close, so the model must be rebuilt with slots for such requests."""
 
 
 class Outcome(NamedTuple):
@@ -209,7 +206,7 @@ class StepExecution:
         if any(isinstance(dial, Close) and dial.other == node for dial in dials):
             raise ModelError(f"{node} sends {Close(node)}: a node cannot close its link to itself")
         if not self.layout.policy.has_dialling:
-            raise DiallingDetected  # the checker rebuilds the model with request queues
+            raise RebuildWith(Learned(has_dialling=True))  # which adds the request queues
         # The "wish" slot is the node's queue of link requests.
         self.append(("wish", node, ""), *make_requests(dials, self.layout.connections))
 

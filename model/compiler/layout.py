@@ -16,6 +16,7 @@ from roamcheck.model.interface import Value
 from roamcheck.model.network import Change
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState, unmarked
+from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.sends import ResetTimer
 from roamcheck.nodes.values.identity import serialized_as
@@ -71,6 +72,7 @@ class NodeLayout(ABC):
     """
 
     objects = NO_OBJECTS
+    learned = NOTHING_LEARNED
     faults: Sequence[Any] = ()  # see `faults/base.py`
     step_checks: Any = None  # a `StepChecks`, if the model has step properties
     lanes = 1  # the live TCP connections that two nodes can have; see `faults/tcp.py`

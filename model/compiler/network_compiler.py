@@ -2,7 +2,7 @@
 
 Handlers are opaque Python, so the compiler cannot know how many outcomes they have, whether they
 dial, or whether a move resets a node. It builds the smallest model and lets the search find out: a
-step that needs more raises `RebuildModel`, and the caller compiles again with higher branch limits.
+step that needs more raises `RebuildModel`, and the caller compiles again with what it learned.
 A network thus pays only for the slots and steps that it uses.
 """
 
@@ -31,6 +31,7 @@ from roamcheck.model.network import (
     Network,
 )
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
 from roamcheck.nodes.timing import PATIENT_CLOCK
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.set_order import SkippedOrders
@@ -47,50 +48,29 @@ from .layout import BUDGET, Accesses, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout
 from .start_orders import StartOrders
-from .steps import (
-    CHANGES_CLASS,
-    DISTINCT_MESSAGES,
-    GAINS_HANDLER,
-    NO_BRANCHING,
-    Act,
-    BranchLimitExceeded,
-    BranchLimits,
-    SlotValues,
-    StepFactory,
-)
+from .steps import Act, SlotValues, StepFactory
 from .timers import UntimedTimeouts, timed_timeouts
-
-# Branch limits that force an encoding of unlimited duplicates; see `keeps_delivered`.
-EXPLICIT, PERSISTENT = "explicit duplicates", "persistent messages"
-RESETS = "moves that reset a node"  # a branch limit, set once the ORIGIN slot is needed
 
 
 class NetworkCompiler(NetworkLayout):
     """Builds the steps and initial states of a user-defined network."""
 
     def __init__(
-        self,
-        net: Network,
-        branch_limits: BranchLimits = NO_BRANCHING,
-        has_dialling: bool = False,
-        objects: ObjectLayer = NO_OBJECTS,
+        self, net: Network, learned: Learned = NOTHING_LEARNED, objects: ObjectLayer = NO_OBJECTS
     ) -> None:
         """Lay out `net`, given what earlier searches have found it to need.
 
-        `branch_limits` holds the most outcomes seen for each action, and flags such as RESETS (some
-        move resets a node). `has_dialling` says that nodes send `Open` or `Close`. `objects`
-        converts between mutable Python objects and the values that states hold.
+        `objects` converts between mutable Python objects and the values that states hold.
         """
-        self.branch_limits = branch_limits
         self.objects = objects
-        super().__init__(net, has_dialling, RESETS in branch_limits)
+        super().__init__(net, learned)
         self.deferred_timers: dict[str, str] = {}  # by node, a peer timer that waited for a message
         self.has_sampled_starts = False  # see `StartOrders.is_sampled`
         # The effects of each action, by its input. They survive a rebuild that only adds steps.
         self.effect_cache: EffectCache = {}
         self.factory = StepFactory(
             self,
-            branch_limits,
+            learned,
             keeps_delivered=self.keeps_delivered,
             effect_cache=self.effect_cache,
         )
@@ -105,14 +85,14 @@ class NetworkCompiler(NetworkLayout):
             name
             for name in self.initial_nodes[0]  # needed before `self.nodes` is set
             if any(
-                CHANGES_CLASS + node_class(nodes[name]).__name__ in self.branch_limits
+                node_class(nodes[name]).__name__ in self.learned.changing_classes
                 for nodes in self.initial_nodes
             )
         ]
 
     def has_handler(self, name: str, method: str) -> bool:
         """Return whether the node has this handler at first, or may gain it with another class."""
-        may_gain = GAINS_HANDLER + method in self.branch_limits and name in self.changing_nodes
+        may_gain = method in self.learned.gained_handlers and name in self.changing_nodes
         return may_gain or super().has_handler(name, method)
 
     @cached_property
@@ -124,21 +104,20 @@ class NetworkCompiler(NetworkLayout):
         `net.in_flight`. The last two are detected during the search (`observe_channels`).
         """
         net = self.net
-        if not self.policy.set_channels or EXPLICIT in self.branch_limits:
+        if not self.policy.set_channels or self.learned.explicit_duplicates:
             return False
         observers = net.when_quiescent, depends_on_fairness(net), self.breakable_links
-        return PERSISTENT in self.branch_limits or not (any(observers) or net.capacity < ALL)
+        return self.learned.persistent_messages or not (any(observers) or net.capacity < ALL)
 
     def observe_channels(self) -> None:
         """Request a model rebuild if delivered messages stay on channels (`keeps_delivered`).
 
         Called by code that needs to know exactly which messages are in flight.
 
-        The rebuilt model has explicit duplication steps. PERSISTENT in the branch limits forbids
-        that switch.
+        The rebuilt model has explicit duplication steps. `persistent_messages` forbids that switch.
         """
-        if self.keeps_delivered and PERSISTENT not in self.branch_limits:
-            raise BranchLimitExceeded(1, EXPLICIT)
+        if self.keeps_delivered and not self.learned.persistent_messages:
+            raise RebuildWith(Learned(explicit_duplicates=True))
 
     def steps(self) -> Iterator[Step]:
         """Yield all steps, in a fixed order."""
@@ -297,7 +276,7 @@ class NetworkCompiler(NetworkLayout):
         # The nodes that it resets.
         for name in change.forgets if isinstance(change, Change) else ():
             if name not in self.origin_nodes and self.depends_on_origin(name):
-                raise BranchLimitExceeded(1, RESETS)
+                raise RebuildWith(Learned(has_resets=True))
         return change
 
     # ---- the model -------------------------------------------------------------------------------
@@ -320,21 +299,15 @@ class NetworkCompiler(NetworkLayout):
             hints=hints,
         )
 
-    def only_adds_steps(self, key: str) -> bool:
-        """Return whether raising this branch limit leaves all states and effects as they are."""
-        # These limits count steps: per unordered channel, or per action. Others change the model.
-        return key == DISTINCT_MESSAGES or any(key == action for action, _ in self.factory.labels)
+    def with_more_steps(self, model: Model, learned: Learned) -> Model:
+        """Return this compiler's `model` with the steps that a BranchLimitExceeded asked for.
 
-    def with_more_steps(self, model: Model, branch_limits: BranchLimits) -> Model:
-        """Return this compiler's `model` after limits have grown for which `only_adds_steps`.
-
-        Raising such limits adds steps but changes no state or effect, so the slots, initial states
-        and cached effects are kept.
+        They change no state or effect, so the slots, initial states and cached effects are kept.
         """
-        self.branch_limits = branch_limits
+        self.learned = learned
         self.factory = StepFactory(
             self,
-            branch_limits,
+            learned,
             keeps_delivered=self.keeps_delivered,
             effect_cache=self.effect_cache,
         )

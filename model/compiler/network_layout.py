@@ -13,7 +13,6 @@ from enum import Flag, auto
 from functools import cached_property, partial
 from inspect import signature
 from itertools import combinations, permutations
-from types import MappingProxyType
 from typing import Any, TypeVar
 
 from roamcheck.model.history import Return
@@ -34,6 +33,7 @@ from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
 from roamcheck.nodes.sends import FIFO, SendOrder
@@ -94,16 +94,12 @@ class NetworkLayout(NodeLayout):
     """Derives the slots that a `Network` needs. Raises ModelError if the network is invalid."""
 
     execution_class = StepExecution
-    branch_limits: Mapping[str, int] = MappingProxyType({})
     pairing = Pairing.DISTINCT
 
-    def __init__(self, net: Network, has_dialling: bool = False, has_resets: bool = False) -> None:
-        """Validate `net`, and work out which links, faults and slots it can ever use.
-
-        `has_dialling` says that nodes send `Open` or `Close`, and `has_resets` that a function move
-        resets a node. Both need extra slots.
-        """
+    def __init__(self, net: Network, learned: Learned) -> None:
+        """Validate `net`, and work out which links, faults and slots it can ever use."""
         self.net = net
+        self.learned = learned
         self.guards = NetworkGuards(net)
         self.initial_nodes = validate_network(net)
         self.connections = net.connections
@@ -130,6 +126,7 @@ class NetworkLayout(NodeLayout):
         opened = [(walk.who, walk.joins) for walk in walks if walk.joins]
         closed = [(walk.who, walk.leaves) for walk in walks if walk.leaves]
         has_function_moves = not all(isinstance(move, Move) for move in moves)
+        has_dialling = learned.has_dialling
         # Over TCP, a program has no links but those of its sockets.
         if net.transport == "tcp":
             self.programs = frozenset(name for name in nodes if is_program(nodes[name]))
@@ -157,7 +154,9 @@ class NetworkLayout(NodeLayout):
         self.fault_slots = {name: v for fault in self.faults for name, v in fault.slots().items()}
 
         # `run` always sets `has_dialling`, and cannot rebuild the model when a node is reset.
-        has_resets = has_resets or bool(net.crashes) or (has_dialling and has_function_moves)
+        has_resets = (
+            learned.has_resets or bool(net.crashes) or (has_dialling and has_function_moves)
+        )
         # The nodes that may restart, in a state that depends on the initial state.
         self.origin_nodes = [
             name

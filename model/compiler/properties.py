@@ -35,7 +35,6 @@ from .network_compiler import NetworkCompiler
 from .network_layout import Pairing
 from .node_copies import NodeIdentity, Show
 from .projections import PropertyReads
-from .steps import UNRETRIEVED
 from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
@@ -69,7 +68,7 @@ def compile_properties(compiler: NetworkCompiler) -> Iterator[Property]:
             yield make_property(compiler, name, kind, *funcs)
         else:
             yield Property(name, kind, ())
-    if UNRETRIEVED in compiler.branch_limits:
+    if compiler.learned.has_unretrieved_exceptions:
         predicates = (
             Predicate((compiler.slot[node],), partial(unretrieved_exception, node))
             for node in compiler.nodes

@@ -8,14 +8,12 @@ during the search: a step raises BranchLimitExceeded, and the caller rebuilds th
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
-from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from roamcheck.model.effects import Branch
-from roamcheck.model.effects import BranchLimitExceeded as BranchLimitExceeded
+from roamcheck.model.effects import Branch, BranchLimitExceeded
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -29,6 +27,7 @@ from roamcheck.model.network import (
     Change,
     PermanentReason,
 )
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, grown
 from roamcheck.nodes.recording import DUPLICATED, LINK_DOWN, LOST, RECEIVER_DOWN
 from roamcheck.nodes.values.identity import ExactTuple, distinct, is_same, memoize
 
@@ -53,12 +52,6 @@ SELECTION_CACHE_SIZE = 1_000  # values of one channel
 Arguments = tuple[tuple[str, str], ...]
 Cost = Callable[[Any], Value | Disabled]  # maps a budget to what remains of it
 DynamicFootprint = Callable[[Any], Footprint | Disabled]
-BranchLimits = Mapping[str, int]  # the most outcomes by action, and DISTINCT_MESSAGES
-DISTINCT_MESSAGES = "distinct messages on an unordered channel"
-UNRETRIEVED = "unretrieved exceptions"  # a key of the branch limits, once a program has kept one
-CHANGES_CLASS = "changes of class by "  # with a class name, a key of the branch limits
-GAINS_HANDLER = "changes of class that add "  # likewise, with the name of a handler
-NO_BRANCHING: BranchLimits = MappingProxyType({})
 
 
 class Action(NamedTuple):
@@ -92,13 +85,13 @@ class StepFactory:
     def __init__(
         self,
         layout: NodeLayout,
-        branch_limits: BranchLimits = NO_BRANCHING,
+        learned: Learned = NOTHING_LEARNED,
         keeps_delivered: bool = False,
         effect_cache: EffectCache | None = None,
     ) -> None:
         self.layout = layout
         self.policy = layout.policy
-        self.branch_limits = branch_limits
+        self.learned = learned
         self.keeps_delivered = keeps_delivered
         # By step: a slot, and a function from its value to the slots that the step then accesses.
         self.dynamic_footprints: dict[StepKey, tuple[Slot, DynamicFootprint]] = {}
@@ -133,7 +126,7 @@ class StepFactory:
         empty. Actions with the same `narrowed_key` share cached results once their footprint is
         narrowed to one message.
         """
-        limit = self.branch_limits.get(action, 1)
+        limit = self.learned.outcomes.get(action, 1)
         footprint = self.footprint(accesses, takes)
         if emptiness_only:
             footprint = replace(footprint, emptiness_only=emptiness_only)
@@ -410,7 +403,7 @@ class StepFactory:
         `accesses` lists the slots that `act` reads and appends to, `serves` is the slot whose
         pending work it processes, and `cost` charges a budget.
         """
-        limit = 1 if self.policy.is_fifo else self.branch_limits.get(DISTINCT_MESSAGES, 1)
+        limit = 1 if self.policy.is_fifo else self.learned.distinct_messages
         reads, appends = accesses
 
         narrowed = self.footprint((reads, [*appends, channel]))
@@ -429,7 +422,7 @@ class StepFactory:
                 return is_empty
             footprints = selectable(value)
             if len(footprints) > limit:
-                raise BranchLimitExceeded(len(footprints), DISTINCT_MESSAGES)
+                raise BranchLimitExceeded(Learned(distinct_messages=grown(limit, len(footprints))))
             return footprints[number] if number < len(footprints) else too_few[number]
 
         def act_on_message(

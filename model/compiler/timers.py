@@ -13,7 +13,6 @@ from roamcheck.nodes.timing import ELAPSE, PATIENT_CLOCK, PAUSED
 from roamcheck.nodes.values.identity import memoize
 
 from .execution import Outcome
-from .faults.ticks import is_widened
 from .layout import Accesses, Channel, NodeLayout, SlotName
 from .network_layout import NetworkLayout
 from .steps import Cost, SlotValues, StepFactory
@@ -48,7 +47,7 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
     while an urgent outcome is possible.
     """
     layout = factory.layout
-    flips_keys = isinstance(layout, NetworkLayout) and is_widened(layout.branch_limits)
+    flips_keys = isinstance(layout, NetworkLayout) and layout.learned.is_widened
 
     def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
         ready = [(name, latest) for name, earliest, latest in slots[node].clocks if not earliest]

@@ -44,7 +44,7 @@ class ProgramLockstep(NetworkLockstep):
         return None
 
     def repeat_with_floats(self, budget: int) -> None:
-        """Raise NeedsPrecision if a program that has got stand-ins needs real floats.
+        """Raise RebuildModel if a program that has got stand-ins needs real floats.
 
         Each program's longest history is run, and then others while the budget lasts.
         """

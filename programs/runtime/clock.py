@@ -16,7 +16,8 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import Effects, Node
-from roamcheck.nodes.timing import CLOCK, OF_CLOCK, PATIENT_CLOCK, RESUMING, TICK_DIVIDES, Precision
+from roamcheck.nodes.learned import ClockSetting
+from roamcheck.nodes.timing import CLOCK, PATIENT_CLOCK, RESUMING, Precision
 
 from .clock_readings import (
     CHECKER,
@@ -152,26 +153,26 @@ class Clock:
 
     # ---- remembering more ------------------------------------------------------------------------
 
-    def key(self, subject: str) -> str:
-        return f"{OF_CLOCK}{self.name}: {subject}"
+    def limit(self, setting: ClockSetting) -> int:
+        return (self.precision.limits or {}).get((self.name, setting), 0)
 
-    def limit(self, subject: str) -> int:
-        return (self.precision.limits or {}).get(self.key(subject), 0)
+    def need(self, setting: ClockSetting, limit: int) -> None:
+        self.precision.need((self.name, setting), limit)
 
     def need_memory(self, more: float) -> None:
         if more > 0:
             # Doubling keeps the number of restarts logarithmic.
             memory = max(self.memory + math.ceil(round(more, 3)), 2 * self.memory, 1)
-            self.precision.need(self.key("memory"), memory)
+            self.need("memory", memory)
 
     def need_reach(self) -> None:
-        self.precision.need(self.key("reach"), 1)
+        self.need("reach", 1)
 
     def need_phase(self) -> None:
-        self.precision.need(self.key("level"), PHASE)
+        self.need("level", PHASE)
 
     def need_absolute(self) -> None:
-        self.precision.need(self.key("level"), ABSOLUTE)
+        self.need("level", ABSOLUTE)
         if self.name not in self.precision.reasons:
             self.precision.reasons[self.name] = place_of(sys._getframe(1))
 
@@ -180,7 +181,7 @@ class Clock:
         if self.level < ABSOLUTE:
             self.need_absolute()
         else:
-            self.precision.need(self.key("level"), PLAIN)
+            self.need("level", PLAIN)
 
     def need_resolution(self, duration: float) -> None:
         """Have the model's ticks divide a duration that the program adds or compares."""
@@ -192,7 +193,7 @@ class Clock:
     def need_tick(self, duration: float) -> None:
         microseconds = round(duration / MICROSECOND)
         if self.precision.tick is not None and microseconds % self.precision.tick:
-            self.precision.need(f"{TICK_DIVIDES}{microseconds}", 1)
+            self.precision.need_tick_dividing(microseconds)
 
     def inspect(self, errors: Iterable[BaseException | None]) -> None:
         """Use plainer numbers if an error says that some C code did not accept a reading."""

@@ -23,10 +23,8 @@ from roamcheck.model.compiler.faults.timer_resets import TimerResets
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties
 from roamcheck.model.compiler.steps import (
-    DISTINCT_MESSAGES,
     Act,
     Arguments,
-    BranchLimits,
     SlotValues,
     StepFactory,
 )
@@ -45,6 +43,7 @@ from roamcheck.model.network import Network
 from roamcheck.model.runtime.live import RandomScripts
 from roamcheck.nodes.handlers import call_handler
 from roamcheck.nodes.interface import NodeState, method_of
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import SendOrder
 from roamcheck.nodes.values.identity import ExactTuple, is_same
@@ -104,19 +103,18 @@ class LiveCompiler(NetworkCompiler):
     def __init__(
         self,
         net: Network,
-        branch_limits: BranchLimits,
-        has_dialling: bool,
+        learned: Learned,
         objects: ObjectLayer,
         scripts: RandomScripts,
     ) -> None:
-        super().__init__(net, branch_limits, has_dialling, objects)
+        super().__init__(net, learned, objects)
         self.scripts = scripts
         self.trigger: Sequence[Any] = ()  # the one timer or action that the current step may use
         self.calls: list[HandlerCall] = []  # of the current step
         # The first call of the next step and its outcomes, if it has been made already.
         self.answered: tuple[HandlerCall, Sequence[Any]] | None = None
-        limits = {DISTINCT_MESSAGES: branch_limits.get(DISTINCT_MESSAGES, 1)}
-        self.factory = OneOutcomeFactory(self, limits, keeps_delivered=self.keeps_delivered)
+        one_outcome = Learned(distinct_messages=learned.distinct_messages)
+        self.factory = OneOutcomeFactory(self, one_outcome, keeps_delivered=self.keeps_delivered)
 
     def fault_types(self) -> list[type[Fault]]:
         # The bits of TimerResets only tell fairness classes apart, and need comparable nodes.
@@ -172,9 +170,9 @@ class LiveCompiler(NetworkCompiler):
 class NetworkExecutor(Executor):
     """Executes a network on objects that are never frozen, and calls its properties on them.
 
-    `branch_limits` and `has_dialling` select the slots, as for `NetworkCompiler`. `classes` is None
-    if all nodes are frozen. Unless `trusts_properties`, a node is built anew after a property has
-    seen it, since a property may change its arguments.
+    `learned` selects the slots, as for `NetworkCompiler`. `classes` is None if all nodes are
+    frozen. Unless `trusts_properties`, a node is built anew after a property has seen it, since a
+    property may change its arguments.
     """
 
     has_live_objects = True
@@ -183,8 +181,7 @@ class NetworkExecutor(Executor):
         self,
         network: Network,
         rng: Random,
-        branch_limits: BranchLimits,
-        has_dialling: bool,
+        learned: Learned,
         classes: ClassNodes | None,
         trusts_properties: bool,
     ) -> None:
@@ -195,7 +192,7 @@ class NetworkExecutor(Executor):
             self.objects = self.make_objects(classes)
             network = self.objects.launch_all()
         layout = self.layout = LiveCompiler(
-            network, branch_limits, has_dialling, self.objects or NO_OBJECTS, self.scripts
+            network, learned, self.objects or NO_OBJECTS, self.scripts
         )
         declared = {name: entry for name, entry in declared_properties(network) if entry[1]}
         self.of_steps = {

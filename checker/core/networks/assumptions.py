@@ -11,6 +11,7 @@ from roamcheck.model.compiler.faults.registry import assumed_faults
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.handlers import has_method
+from roamcheck.nodes.learned import Learned
 
 STORED_CHANNELS = re.compile(r"order=(\w+), losses=(.+), duplicates=(.+), early=(\w+)")
 STORED_NOUNS = (
@@ -20,10 +21,10 @@ STORED_NOUNS = (
 )
 
 
-def assumed(net: Network, branch_limits: Mapping[str, int]) -> Iterator[str]:
+def assumed(net: Network, learned: Learned) -> Iterator[str]:
     """Yield a phrase for each assumption of a valid network."""
     yield from link_assumptions(net)
-    yield from assumed_faults(net, branch_limits)
+    yield from assumed_faults(net, learned)
     if net.world == "ideal":
         yield "both ends detect a disconnect at once (world ideal)"
     elif FaultBudget(net, "disconnects"):

@@ -36,7 +36,7 @@ class BuildableNetwork(System):
     @property
     def scale(self) -> Scale | None:
         """The unit in which the model counts time; None if it is not timed."""
-        return None if self.network.latency is None else scale_of(self.network, self.branch_limits)
+        return None if self.network.latency is None else scale_of(self.network, self.learned)
 
     def refuse_programs(self, feature: str, advice: str) -> None:
         for blueprint in self.network.blueprints():

@@ -27,8 +27,6 @@ from roamcheck.checker.core.system.system import (
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, UserCodeError, format_error
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.cut_offs import CutOffs
-from roamcheck.model.compiler.execution import DiallingDetected
-from roamcheck.model.compiler.faults.ticks import MAY_WIDEN, Scale
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -51,8 +49,8 @@ from roamcheck.nodes.errors import (
     pass_interruption,
 )
 from roamcheck.nodes.guards.barrier import keep_finalizable
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
 from roamcheck.nodes.recording import Recorder, recorded
-from roamcheck.nodes.timing import NeedsPrecision
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 from roamcheck.programs.checking.dry_run import dry_run
@@ -62,16 +60,6 @@ from .review import NetworkReview
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes, Lowering
-
-RELINKS = "nodes that open or close links"  # a branch limit: 1 once such a node has been seen
-
-
-class ChangeScale(RebuildModel):
-    """Search again with another unit of time."""
-
-    def __init__(self, scale: Scale) -> None:
-        super().__init__(scale)
-        self.scale = scale
 
 
 class NetworkBuilder(ModelBuilder):
@@ -119,7 +107,7 @@ class NetworkBuilder(ModelBuilder):
                         # A property may fail on a clock reading that will be a float next time.
                         if self.lowering is None or not self.lowering.nodes.precision.needed:
                             raise
-                        self.learn(NeedsPrecision(self.lowering.nodes.precision.needed))
+                        self.learn(RebuildWith(self.lowering.nodes.precision.needed))
             except ModelError:
                 self.raise_all_refusals()
                 raise
@@ -153,26 +141,14 @@ class NetworkBuilder(ModelBuilder):
             raise ModelError(dry_run(guards, lambda: self.build()[0], self.learn)) from None
 
     def learn(self, reason: RebuildModel) -> None:
-        """Replace the system by one whose model will not raise `reason` again.
-
-        The reasons are: a step has more outcomes than its limit, a node opens or closes a link
-        ("dialling"), the declared symmetry cannot be used, time needs another scale, a program's
-        clock must remember more, or the steps that raise at some place are to be pruned.
-        """
+        """Replace the system by one whose model will not raise `reason` again."""
         system = self.system
         match reason:
-            case BranchLimitExceeded(args=(int(needed), str(key))):
-                # Doubling keeps the number of restarts logarithmic in the final limit.
-                limit = max(needed, 2 * system.branch_limits.get(key, 1))
-                self.system = system.with_branch_limits({key: limit})
-                if self.model and self.compiler and self.compiler.only_adds_steps(key):
-                    return  # the states stay valid, so the engines keep their tables
-            case NeedsPrecision(args=(dict(limits),)):
-                self.system = system.with_branch_limits(limits)
-            case DiallingDetected():
-                self.system = system.with_branch_limits({RELINKS: 1})
-            case ChangeScale(scale=scale):
-                self.system = system.with_branch_limits(scale.as_limits())
+            case BranchLimitExceeded(learned=learned):
+                self.system = system.with_learned(learned)
+                return  # the states stay valid, so the engines keep their tables
+            case RebuildWith(learned=learned):
+                self.system = system.with_learned(learned)
             case SymmetryUnavailable():
                 self.system = replace(system, symmetry_obstacle=str(reason))
             case ExcludeFailure(error=error):
@@ -200,8 +176,8 @@ class NetworkBuilder(ModelBuilder):
             # The engines keep their memo tables in `learned`, for the next search of this model.
             self.model = replace(model, hints=replace(model.hints, learned={}))
         # Steps were found to have more outcomes, which adds steps but changes no state.
-        elif self.compiler.branch_limits != system.branch_limits:
-            self.model = self.compiler.with_more_steps(self.model, system.branch_limits)
+        elif self.compiler.learned != system.learned:
+            self.model = self.compiler.with_more_steps(self.model, system.learned)
         return self.model, self.compiler
 
     def discard_model(self) -> None:
@@ -216,22 +192,19 @@ class NetworkBuilder(ModelBuilder):
         """Return a compiler for the current system. It reuses earlier handler calls.
 
         Blueprints describe class nodes, which are mutable objects. A network that has some is first
-        rewritten by `Lowering` into one of immutable nodes. `has_dialling` says that nodes open or
-        close links.
+        rewritten by `Lowering` into one of immutable nodes.
         """
         system = self.system
-        limits = system.branch_limits
-        has_dialling = RELINKS in limits
         if not system.network.blueprints():
-            compiler = self.make_compiler(system.network, limits, has_dialling)
+            compiler = self.make_compiler(system.network, system.learned)
             compiler.reactions = self.reactions
             return compiler
         from roamcheck.model.classes.lowering import ClassNodes, Lowering  # slow to import
 
         if self.class_nodes is None:
             self.class_nodes = ClassNodes(system.network, system.merges_dicts)
-        self.lowering = Lowering(self.class_nodes, limits, system.excluded_failures)
-        return self.make_compiler(self.lowering.network, limits, has_dialling, self.lowering.views)
+        self.lowering = Lowering(self.class_nodes, system.learned, system.excluded_failures)
+        return self.make_compiler(self.lowering.network, system.learned, self.lowering.views)
 
     def make_compiler(self, *arguments: Any) -> NetworkCompiler:
         """Return `NetworkCompiler(*arguments)`, or its variant for symmetry reduction."""
@@ -270,16 +243,16 @@ class NetworkBuilder(ModelBuilder):
     def merge_dict_orders(self, merges: bool) -> None:
         """Choose whether states of class nodes that differ only in dict order count as one."""
         if self.system.network.blueprints():
-            # A system that came with a trace has the limits and exclusions of another search.
+            # A system that came with a trace has the facts and exclusions of another search.
             self.system = replace(
-                self.system, merges_dicts=merges, excluded_failures=(), branch_limits={}
+                self.system, merges_dicts=merges, excluded_failures=(), learned=NOTHING_LEARNED
             )
 
     def allow_widening(self) -> None:
         network = self.system.network
         # A program reads its clock, so the ticks must be real.
         if network.latency is not None and not network.has_programs():
-            self.system = self.system.with_branch_limits({MAY_WIDEN: 1})
+            self.system = self.system.with_learned(Learned(may_widen=True))
 
     def record_reach(self) -> None:
         initial = self.system.network.initial_nodes()
@@ -328,8 +301,7 @@ class NetworkBuilder(ModelBuilder):
         executor = kind(
             self.system.network,
             rng,
-            branch_limits=self.compiler.branch_limits,
-            has_dialling=self.compiler.policy.has_dialling,
+            learned=self.compiler.learned,
             classes=None if lowering is None else lowering.nodes,
             trusts_properties=trusts_properties,
         )

@@ -29,13 +29,13 @@ from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
-from roamcheck.nodes.timing import clock_limits
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 from roamcheck.nodes.values.snapshot import Snapshot
 
 from .alternatives import alternative_keywords
 from .assumptions import assumed
 from .buildable import BuildableNetwork
-from .builder import RELINKS, NetworkBuilder
+from .builder import NetworkBuilder
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
@@ -87,11 +87,11 @@ class NetworkSystem(BuildableNetwork):
     def fault_model(self) -> list[str]:
         """Return a phrase for the assumptions about channels, then the phrases for other faults."""
         validate_keywords(self.network)
-        return [listed(self.assumptions()), *fault_model(self.network, self.branch_limits)]
+        return [listed(self.assumptions()), *fault_model(self.network, self.learned)]
 
     def fault_model_lines(self) -> list[str]:
         validate_keywords(self.network)
-        return [f"assumes: {'; '.join(assumed(self.network, self.branch_limits))}"]
+        return [f"assumes: {'; '.join(assumed(self.network, self.learned))}"]
 
     def unchecked_assumptions(self) -> dict[str, list[str]]:
         """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
@@ -170,9 +170,9 @@ class NetworkSystem(BuildableNetwork):
     # ---- derived systems -------------------------------------------------------------------------
 
     def select(self, properties: Sequence[str]) -> Self:
-        """Return the system restricted to `properties`, without limits learned by past searches."""
+        """Return the system restricted to `properties`, without what past searches learned."""
         selected = tuple(map(self.stored_name, properties))
-        return replace(self, selected=selected, branch_limits={}) if selected else self
+        return replace(self, selected=selected, learned=NOTHING_LEARNED) if selected else self
 
     def assuming(self, **assumptions: Any) -> Self:
         """Return the system with these `Network` keywords replaced."""
@@ -180,13 +180,13 @@ class NetworkSystem(BuildableNetwork):
             self,
             network=replace(self.network, **assumptions),
             overrides_losses=self.overrides_losses or "losses" in assumptions,
-            branch_limits={},  # they were learned under the old assumptions
+            learned=NOTHING_LEARNED,  # that was under the old assumptions
         )
 
     def without_capacity(self) -> Self:
         """Return the system with unbounded channels and exact durations."""
         if self.network.capacity == ALL:
-            return replace(self, branch_limits=without_widening(self.branch_limits))
+            return replace(self, learned=without_widening(self.learned))
         validate_keywords(self.network)
         return self.assuming(capacity=ALL)
 
@@ -261,8 +261,10 @@ def encode_trace(system: NetworkSystem, trace: Trace) -> str:
     if system.scale is not None and system.scale.is_widened:
         inputs["horizon_ticks"] = system.scale.horizon
     # What the clocks of programs remember.
-    if clocks := clock_limits(system.branch_limits):
-        inputs["clocks"] = dict(sorted(clocks.items()))
+    if clocks := system.learned.clocks:
+        from roamcheck.checker.core.storage.branch_limits import as_branch_limits
+
+        inputs["clocks"] = as_branch_limits(Learned(clocks=clocks))
     # The source locations of the exceptions whose steps the search pruned.
     if system.excluded_failures:
         inputs["excluded_failures"] = system.excluded_failures
@@ -307,8 +309,9 @@ class NetworkDeployment(Deployment):
         # Without blueprints, all nodes are immutable values and none is a mutable object.
         if not network.blueprints():
             # The model is built only so that its mistakes are reported as by `check`.
-            system = self.system.with_branch_limits({RELINKS: 1})
-            return system.with_model(lambda _: configure(SocketLayout(network, has_dialling=True)))
+            dialling = Learned(has_dialling=True)
+            system = self.system.with_learned(dialling)
+            return system.with_model(lambda _: configure(SocketLayout(network, dialling)))
         from roamcheck.model.classes.running import live_layout
 
         with self.system.imports():

@@ -139,7 +139,7 @@ def combine(earlier: Result, later: Result) -> Result:
         properties[f"{NO_EXCEPTION}-{len(earlier.failures) + 1}"] = later[NO_EXCEPTION]
     return replace(
         later,
-        system=earlier.system.with_branch_limits(later.system.branch_limits),  # no exclusions
+        system=earlier.system.with_learned(later.system.learned),  # no exclusions
         properties=properties,
         disagreements=(*earlier.disagreements, *later.disagreements),
     )

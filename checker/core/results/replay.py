@@ -19,7 +19,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_fa
 from roamcheck.checker.core.verdicts.verdict import Counterexample
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.model.compiler.faults.ticks import Scale, is_widened, model_tick, scale_of
+from roamcheck.model.compiler.faults.ticks import Scale, model_tick, scale_of
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.interface import NodeState
@@ -96,7 +96,7 @@ def build_trace(
 
 def has_real_times(system: TraceSource, model: Model, name: str, path: Counterexample) -> bool:
     """Return whether a counterexample to the property `name` satisfies the exact durations."""
-    if not is_widened(system.branch_limits):
+    if not system.learned.is_widened:
         return True
     try:
         build_trace(system, model, path, name, engine="")
@@ -394,7 +394,7 @@ def is_rescaled(model: Model, trace: Trace) -> bool:
 
 def model_scale(model: Model) -> Scale:
     layout = layout_of(model)
-    return scale_of(layout.net, layout.branch_limits)
+    return scale_of(layout.net, layout.learned)
 
 
 def path_by_times(model: Model, trace: Trace) -> Execution | None:

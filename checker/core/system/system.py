@@ -25,6 +25,7 @@ from roamcheck.checker.core.verdicts.verdict import Exploration, Verdict
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.interface import Measure, Model
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.learned import Learned
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
@@ -51,9 +52,9 @@ class System(ABC):
 
     file: str | None = None  # the target as the user wrote it
     selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
-    # The limits that its model is built with at first; see `ModelBuilder`. Step indices and the
-    # state layout depend on them, so a result or trace refers to a system with its own limits.
-    branch_limits: Mapping[str, int] = field(default_factory=dict, compare=False)
+    # What its model is built with at first; see `ModelBuilder`. Step indices and the state layout
+    # depend on it, so a result or trace refers to a system with what its own search had learned.
+    learned: Learned = field(default_factory=Learned, compare=False)
 
     default_max_states: ClassVar[int | None] = None
 
@@ -145,14 +146,9 @@ class System(ABC):
     def select(self, properties: Sequence[str]) -> Self:
         """Return the system restricted to `properties`; unchanged if there are none."""
 
-    def with_branch_limits(self, at_least: Mapping[str, int]) -> Self:
-        """Return the system with each of these limits raised to the given value.
-
-        A branch limit is the number of outcomes that the model provides for one kind of step. It is
-        1 unless listed. No limit is lowered.
-        """
-        raised = {key: max(n, self.branch_limits.get(key, 1)) for key, n in at_least.items()}
-        return replace(self, branch_limits={**self.branch_limits, **raised})
+    def with_learned(self, more: Learned) -> Self:
+        """Return the system with these facts added to `learned`."""
+        return replace(self, learned=self.learned | more)
 
     def without_capacity(self) -> Self:
         """Return the system with unbounded queues, for commands that follow single executions."""

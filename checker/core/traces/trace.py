@@ -26,11 +26,12 @@ from roamcheck.checker.core.wording.paths import excerpt
 from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.execution import Event
-from roamcheck.model.compiler.faults.ticks import is_widened, model_tick
+from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
@@ -279,7 +280,7 @@ class Trace:
     @builtins.property
     def is_widened(self) -> bool:
         """Whether the model's durations are widened, so that its ticks do not tell the time."""
-        return is_widened(self.system.branch_limits) and model_tick(self.model) is not None
+        return self.system.learned.is_widened and model_tick(self.model) is not None
 
     @builtins.property
     def unfolded(self) -> Trace:
@@ -528,7 +529,7 @@ class TraceSource(Protocol):
     def presenter(self) -> Presenter: ...
 
     @property
-    def branch_limits(self) -> Mapping[str, int]: ...
+    def learned(self) -> Learned: ...
 
     @property
     def trace_files(self) -> TraceFiles: ...

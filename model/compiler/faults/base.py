@@ -14,6 +14,7 @@ from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, Value
 from roamcheck.model.network import ALL, Move, Network
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import Learned
 
 Append = Callable[[Any, tuple[Any, ...]], Value]
 
@@ -26,7 +27,7 @@ class Fault:
         self.net = layout.net  # the layout has no slots yet
 
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str | None:
+    def assumption(net: Network, learned: Learned) -> str | None:
         """Return the phrase that results print for it."""
         return None
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.interface import Predicate
 from roamcheck.model.network import ALL, Network
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.violation import Violation
 
 from .base import Fault
@@ -22,7 +22,7 @@ QUEUES = {
 
 class Capacity(Fault):
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+    def assumption(net: Network, learned: Learned) -> str:
         return f"queues stay within capacity={net.capacity}"
 
     def add_bounds(self, bounds: StateConstraints) -> None:

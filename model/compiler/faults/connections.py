@@ -15,10 +15,8 @@ from roamcheck.model.compiler.channels import End, Ended
 from roamcheck.model.compiler.dialling import without_close
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.layout import Channel, lane_slot
-from roamcheck.model.effects import BranchLimitExceeded
+from roamcheck.nodes.learned import Learned, RebuildWith, grown
 from roamcheck.nodes.recording import LINK_DOWN
-
-LANES = "live connections between two nodes"  # a key of the branch limits
 
 
 class Connection(NamedTuple):
@@ -41,7 +39,8 @@ class ConnectionExecution(StepExecution):
     def require_lanes(self, count: int = 2) -> None:
         """Request a rebuild unless two nodes can have this many live connections."""
         if count > self.layout.lanes:
-            raise BranchLimitExceeded(count, LANES)
+            room = grown(self.layout.learned.parallel_connections, count)
+            raise RebuildWith(Learned(parallel_connections=room))
 
     def ends(self, node: str, other: str) -> tuple[End, ...]:
         """Return the node's ends of its connections to `other`, in the order it learned of them."""

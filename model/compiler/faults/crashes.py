@@ -12,6 +12,7 @@ from roamcheck.model.compiler.moves import move_accesses, move_outcomes
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Crash, Network, Restart
+from roamcheck.nodes.learned import Learned
 
 from .base import Fault, at_most, used_up
 
@@ -25,7 +26,7 @@ def recovering(node: str) -> SlotName:
 
 class Crashes(Fault):
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+    def assumption(net: Network, learned: Learned) -> str:
         budget = FaultBudget(net, "crashes")
         counts = " and ".join(
             at_most(count, "crash", "crashes") + (f" of {budget.place_text(key)}" if key else "")

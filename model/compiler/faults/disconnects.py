@@ -13,6 +13,7 @@ from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Change, Network
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.values.identity import identity
 
 from .base import Fault, at_most, used_up
@@ -22,7 +23,7 @@ REMAINING = ("disconnects",)
 
 class Disconnects(Fault):
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+    def assumption(net: Network, learned: Learned) -> str:
         budget = FaultBudget(net, "disconnects")
         return " and ".join(
             at_most(count, "disconnect", "disconnects")

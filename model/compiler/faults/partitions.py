@@ -14,6 +14,7 @@ from roamcheck.model.compiler.steps import Act, SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Step, StepKind, Value
 from roamcheck.model.network import Heal, Move, Network, Partition
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.recording import BY_BUDGET, BY_MOVE, blocked_by
 
 from .base import Fault, at_most, used_up
@@ -25,7 +26,7 @@ MAX_SPLIT_NODES = 10  # n nodes have about 1.5 × 2^n splits
 
 class Partitions(Fault):
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str | None:
+    def assumption(net: Network, learned: Learned) -> str | None:
         ending = "which heals" if net.partitions == 1 else "one at a time, and each heals"
         count = at_most(net.partitions, "partition", "partitions")
         return f"{count} (symmetric or one-way), {ending}" if net.partitions else None

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from roamcheck.model.compiler.budget import FaultBudget, depends_on_fairness
 from roamcheck.model.network import ALL, Heal, Network, Partition
+from roamcheck.nodes.learned import Learned
 
 from .base import Fault, at_most
 from .timer_resets import TimerResets
@@ -69,16 +70,16 @@ def link_faults(net: Network, name: str) -> list[str]:
     return phrases
 
 
-def assumed_faults(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
+def assumed_faults(net: Network, learned: Learned) -> list[str]:
     """Return the phrases that state which faults a valid network assumes."""
     phrases: list[str | None] = [*link_faults(net, "losses"), *link_faults(net, "duplicates")]
-    phrases += [fault.assumption(net, branch_limits) for fault in used_faults(net)]
+    phrases += [fault.assumption(net, learned) for fault in used_faults(net)]
     return [*filter(None, phrases)]
 
 
-def fault_model(net: Network, branch_limits: Mapping[str, int]) -> list[str]:
+def fault_model(net: Network, learned: Learned) -> list[str]:
     """Return `assumed_faults`, followed by a phrase for the faults that are absent."""
-    phrases = assumed_faults(net, branch_limits)
+    phrases = assumed_faults(net, learned)
     budgets = {
         "crashes": FaultBudget(net, "crashes"),
         "partitions": net.partitions,

@@ -1,7 +1,7 @@
 """`transport="tcp"`: the slots and steps of connections.
 
 Each live connection has its own pair of channels. A model begins with one *lane*: room for one live
-connection between two nodes. A search that needs more rebuilds it (the branch limit `LANES`).
+connection between two nodes. A search that needs more rebuilds it (`Learned.parallel_connections`).
 
     slot                 holds
     (u, v)               lane 0: the messages on u's oldest live connection to v
@@ -46,19 +46,17 @@ from roamcheck.model.compiler.dialling import Request, is_repeat, sends_of
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slot
 from roamcheck.model.compiler.network_layout import NetworkLayout
-from roamcheck.model.compiler.steps import BranchLimitExceeded, SlotValues, StepFactory
+from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Predicate, Step, StepKind, Value
 from roamcheck.model.network import ALL, Change, DefaultBudget, Network
 from roamcheck.nodes.interface import Close
+from roamcheck.nodes.learned import Learned, RebuildWith, grown
 from roamcheck.nodes.violation import Violation
 
 from .base import Append, Fault
-from .connections import LANES
 from .dials import TcpExecution
 from .disconnects import cut_accesses
 from .streams import StreamExecution
-
-CONNECTIONS = "connections between two nodes"  # a key of the branch limits
 
 
 def program_limit(net: Network) -> float:
@@ -72,15 +70,15 @@ class Tcp(Fault):
         self.execution_class = StreamExecution if layout.programs else TcpExecution
         layout.execution_class = self.execution_class
         # A program names its connections, which needs the slots of several lanes.
-        layout.lanes = max(layout.branch_limits.get(LANES, 1), 2 if layout.programs else 1)
+        layout.lanes = max(layout.learned.parallel_connections, 2 if layout.programs else 1)
         # Each pair of nodes that can ever be connected: once in `links`, both ways below.
         self.links = layout.possible_links(layout.possible_peers)
         self.directions = [end for u, v in self.links for end in ((u, v), (v, u))]
         # How many connection numbers have steps. A search that needs more rebuilds the model.
-        self.limit = layout.branch_limits.get(CONNECTIONS, 1)
+        self.limit = layout.learned.connection_numbers
 
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+    def assumption(net: Network, learned: Learned) -> str:
         if net.has_programs():
             count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"
             return f"a TCP connection for each socket ({count} between two programs)"
@@ -265,7 +263,7 @@ class Tcp(Fault):
         # a rebuild with more of them.
         def find(connections: tuple[Ended, ...]) -> Ended | None:
             if (needed := max((each.number + 1 for each in connections), default=0)) > self.limit:
-                raise BranchLimitExceeded(needed, CONNECTIONS)
+                raise RebuildWith(Learned(connection_numbers=grown(self.limit, needed)))
             return next((each for each in connections if each.number == number), None)
 
         def deliver(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:

@@ -10,31 +10,24 @@ takes millions of ticks. A search may instead *widen*, in two ways:
 Both only add executions, so what holds in the widened model holds in the exact one. A path through
 it may be impossible, though; `checker/core/refinement.py` then picks a finer scale.
 
-Durations show only when handlers run. So the scale is a function of the branch limits, which carry
+Durations show only when handlers run. So the scale is a function of `Learned`, which carries
 it to the next build, to Spark executors and into checkpoints.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from math import gcd
 
 from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds, parse_duration
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
-from roamcheck.nodes.timing import TICK_DIVIDES as TICK_DIVIDES
+from roamcheck.nodes.learned import Learned
 
 FEW_TICKS = 100  # in one duration; up to here, widening saves too little
 COARSE_TICKS = 10  # at least so many in the longest duration, when a coarse tick is first chosen
 FIRST_HORIZON = 4
-
-# Keys of the branch limits. Like TICK_DIVIDES, the first ends in a number of microseconds.
-TICK_AT_MOST = "the widened tick is at most "
-LONGEST = "microseconds in the longest duration"
-HORIZON = "ticks that a long timer counts"
-MAY_WIDEN = "durations may be widened"
-STAYS_EXACT = "durations are not widened"  # overrides the others
 
 # In place of the ticks until a timer must fire, if it has no deadline.
 NO_DEADLINE = -1
@@ -64,51 +57,39 @@ class Scale:
             return earliest, latest
         return min(earliest, self.horizon), NO_DEADLINE if earliest else JUST_STARTED
 
-    def as_limits(self) -> dict[str, int]:
-        """Return the branch limits that select this scale over any coarser one."""
+    def as_learned(self) -> Learned:
+        """Return the facts that select this scale over any coarser one."""
         if self.horizon is None:
-            return {f"{TICK_DIVIDES}{self.tick}": 1, STAYS_EXACT: 1}
-        return {f"{TICK_AT_MOST}{self.tick}": 1, HORIZON: self.horizon}
+            return Learned(durations=frozenset({self.tick}), stays_exact=True)
+        return Learned(tick_bounds=frozenset({self.tick}), horizon=self.horizon)
 
     def __str__(self) -> str:
         tick = f"tick {format_microseconds(self.tick)}"
         return f"{tick} with intervals widened" if self.is_widened else tick
 
 
-def scale_of(net: Network, branch_limits: Mapping[str, int]) -> Scale:
+def scale_of(net: Network, learned: Learned) -> Scale:
     """Return the scale of a timed network, given what earlier searches have recorded."""
-    if not is_widened(branch_limits):
-        return exact_scale(net, branch_limits)
-    coarse = next(round_ticks(branch_limits.get(LONGEST, 0) // COARSE_TICKS), 1)
-    tick = min(numbers_after(TICK_AT_MOST, branch_limits), default=coarse)
-    return Scale(tick, branch_limits.get(HORIZON, FIRST_HORIZON))
+    if not learned.is_widened:
+        return exact_scale(net, learned)
+    coarse = next(round_ticks(learned.longest_duration // COARSE_TICKS), 1)
+    return Scale(min(learned.tick_bounds, default=coarse), learned.horizon or FIRST_HORIZON)
 
 
-def is_widened(branch_limits: Mapping[str, int]) -> bool:
-    is_coarse = LONGEST in branch_limits or bool(numbers_after(TICK_AT_MOST, branch_limits))
-    return is_coarse and STAYS_EXACT not in branch_limits
+def without_widening(learned: Learned) -> Learned:
+    """Return the facts for a model that counts exact ticks, however many there are."""
+    return replace(learned, may_widen=False, longest_duration=0, tick_bounds=frozenset(), horizon=0)
 
 
-def without_widening(branch_limits: Mapping[str, int]) -> dict[str, int]:
-    """Return the limits of a model that counts exact ticks, however many there are."""
-    keys = (TICK_AT_MOST, LONGEST, HORIZON, MAY_WIDEN)
-    return {key: limit for key, limit in branch_limits.items() if not key.startswith(keys)}
-
-
-def exact_scale(net: Network, branch_limits: Mapping[str, int]) -> Scale:
+def exact_scale(net: Network, learned: Learned) -> Scale:
     """Return the scale whose tick divides the latency and the durations recorded so far."""
     latency = parse_duration(net.latency, "latency", is_maximum=True)
-    return Scale(gcd(*latency, *numbers_after(TICK_DIVIDES, branch_limits)))
+    return Scale(gcd(*latency, *learned.durations))
 
 
-def may_coarsen(branch_limits: Mapping[str, int]) -> bool:
+def may_coarsen(learned: Learned) -> bool:
     """Return whether a long duration is to be answered with a coarser tick."""
-    is_fixed = STAYS_EXACT in branch_limits or numbers_after(TICK_AT_MOST, branch_limits)
-    return MAY_WIDEN in branch_limits and not is_fixed
-
-
-def numbers_after(prefix: str, branch_limits: Mapping[str, int]) -> list[int]:
-    return [int(key.removeprefix(prefix)) for key in branch_limits if key.startswith(prefix)]
+    return learned.may_widen and not learned.stays_exact and not learned.tick_bounds
 
 
 def round_ticks(at_most: int) -> Iterator[int]:

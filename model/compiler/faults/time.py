@@ -7,7 +7,7 @@ itself, so that its memo tables stay small. Guards make it wait for overdue even
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator
 from dataclasses import replace
 from enum import Enum
 from functools import cached_property, partial
@@ -19,7 +19,7 @@ from roamcheck.model.compiler.durations import MICROSECONDS, format_microseconds
 from roamcheck.model.compiler.execution import Outcome, StepExecution
 from roamcheck.model.compiler.layout import HALF_OPEN, Channel, SlotName, has_tag
 from roamcheck.model.compiler.network_layout import NetworkLayout
-from roamcheck.model.compiler.steps import Action, BranchLimitExceeded, SlotValues, StepFactory
+from roamcheck.model.compiler.steps import Action, SlotValues, StepFactory
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -33,21 +33,14 @@ from roamcheck.model.interface import (
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.recording import LINK_DOWN
 from roamcheck.nodes.timing import ELAPSE, PAUSED, SPINNING
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
 from .base import Append, Fault
-from .ticks import (
-    FEW_TICKS,
-    LONGEST,
-    NO_DEADLINE,
-    TICK_AT_MOST,
-    TICK_DIVIDES,
-    may_coarsen,
-    scale_of,
-)
+from .ticks import FEW_TICKS, NO_DEADLINE, may_coarsen, scale_of
 
 
 class Signal(Enum):
@@ -60,25 +53,24 @@ TICK = Signal.TICK  # appended to a slot to let one tick pass
 class Time(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
-        self.scale = scale_of(self.net, layout.branch_limits)
+        self.scale = scale_of(self.net, layout.learned)
         self.tick = self.scale.tick  # in microseconds
-        self.may_coarsen = may_coarsen(layout.branch_limits)
+        self.may_coarsen = may_coarsen(layout.learned)
         latency = parse_duration(self.net.latency, "latency", is_maximum=True)
         self.require_scale_for(*latency)
         self.latency = self.scale.rounded(*latency)  # in ticks
 
     @staticmethod
-    def assumption(net: Network, branch_limits: Mapping[str, int]) -> str:
+    def assumption(net: Network, learned: Learned) -> str:
         latency = format_microseconds(*parse_duration(net.latency, "latency", is_maximum=True))
-        return f"latency {latency}, {scale_of(net, branch_limits)}"
+        return f"latency {latency}, {scale_of(net, learned)}"
 
     def require_scale_for(self, low: int, high: int) -> None:
         """Request a rebuild if a range of microseconds needs a finer tick, or a coarser one."""
         if not self.scale.is_widened and (finer := gcd(self.tick, low, high)) != self.tick:
-            # The key carries the finer tick to the next build; the limit of 1 is not used.
-            raise BranchLimitExceeded(1, f"{TICK_DIVIDES}{finer}")
+            raise RebuildWith(Learned(durations=frozenset({finer})))
         if self.may_coarsen and high > FEW_TICKS * self.tick:
-            raise BranchLimitExceeded(high, LONGEST)
+            raise RebuildWith(Learned(longest_duration=high))
 
     def start_timer(
         self, node: str, name: str, duration: object, has_fired: bool
@@ -90,7 +82,7 @@ class Time(Fault):
         self.require_scale_for(low, high)
         # With a period of 0 ticks, a heartbeat would fill a channel while no time passes.
         if has_fired and 0 < low < self.tick:
-            raise BranchLimitExceeded(1, f"{TICK_AT_MOST}{low}")
+            raise RebuildWith(Learned(tick_bounds=frozenset({low})))
         return name, *self.scale.timer_ticks(low, high)
 
     @cached_property

@@ -38,7 +38,7 @@ def compare_with_exact_ticks(seeds, monkeypatch, **options):
         coarse = Scale(rng.choice([700_000, 1_000_000, 2_000_000, 5_000_000]), horizon=1)
 
         def widen(builder, coarse=coarse):
-            builder.system = builder.system.with_branch_limits(coarse.as_limits())
+            builder.system = builder.system.with_learned(coarse.as_learned())
 
         with monkeypatch.context() as patch:
             patch.setattr(NetworkBuilder, "allow_widening", widen)
@@ -223,7 +223,7 @@ class Echo(Node):
 @pytest.mark.parametrize("seconds", [0.5, (0.5, 3_600)])
 def test_fairness_does_not_force_a_timer_whose_minimum_rounds_to_zero(seconds, monkeypatch):
     def widen(builder):
-        builder.system = builder.system.with_branch_limits(Scale(1_000_000, 4).as_limits())
+        builder.system = builder.system.with_learned(Scale(1_000_000, 4).as_learned())
 
     monkeypatch.setattr(NetworkBuilder, "allow_widening", widen)
     nodes = {"watcher": Echo("other", seconds), "other": Echo("watcher", seconds)}
@@ -286,7 +286,7 @@ def is_anything(watcher):
 @pytest.mark.integration
 def test_at_rest_needs_a_real_quiescent_state(monkeypatch):
     def widen(builder):
-        builder.system = builder.system.with_branch_limits(Scale(1_000_000, 4).as_limits())
+        builder.system = builder.system.with_learned(Scale(1_000_000, 4).as_learned())
 
     resting = replace(lease(3_000, 3_600, 0.001), at_rest=[both_ring], at_last=[])
     assert check(resting)["both_ring"].ok

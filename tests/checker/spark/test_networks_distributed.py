@@ -205,7 +205,7 @@ def test_property_can_request_a_rebuild_from_a_task(tmp_path):
     nodes = {"a": Sender(), "b": Keeper()}
     network = Network(nodes, order="any", duplicates=ALL, always=[in_flight])
     result = on_spark(network, checkpoint=tmp_path)
-    assert "explicit duplicates" in result.system.branch_limits
+    assert result.system.learned.explicit_duplicates
     assert comparable_result(result) == comparable_result(roamcheck.check(network))
 
 

@@ -14,6 +14,7 @@ from roamcheck.checker.cluster import bundle
 from roamcheck.checker.cluster.failures import translate_spark_error
 from roamcheck.checker.spark.shipping import ShippingError, ship, ship_system
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.learned import Learned
 
 pytestmark = pytest.mark.integration
 
@@ -263,11 +264,11 @@ def test_system_keeps_its_settings_and_digest():
     write_model(*CASES["relative"])
     network = roamcheck.load("proto.net", params={"events": 2}, world="ideal", losses=1)
     network = network.select(["not_seven"])
-    network = network.with_branch_limits({"any": 3})
+    network = network.with_learned(Learned(outcomes={"any": 3}))
     for system in (network, roamcheck.load("figure-1b", protocol="phoenix")):
         copy = pickle.loads(pickle.dumps(ship_system(system))).load()
         assert (copy.describe(), copy.digest()) == (system.describe(), system.digest())
-        assert (copy.selected, copy.branch_limits) == (system.selected, system.branch_limits)
+        assert (copy.selected, copy.learned) == (system.selected, system.learned)
 
 
 def test_broken_model_is_reported_on_the_driver():

@@ -13,10 +13,10 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.network_layout import slot_label
-from roamcheck.model.compiler.steps import BranchLimitExceeded
 from roamcheck.model.interface import Predicate, Projection, Slot, State
 from roamcheck.model.step_properties import StepChecks
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.learned import Learned, RebuildWith
 from roamcheck.nodes.values.identity import identity
 
 from .canonical import Symmetry
@@ -24,7 +24,6 @@ from .handlers import SymmetricCompiler, show
 from .orbits import Equivariance, asymmetry, shortened
 from .renaming import Swap
 
-WHOLE_VALUES = "whole values for the symmetry of "  # with a name, a key of the branch limits
 CLASS_HINT = "annotate its parameters with a class, so that it treats all nodes of a group alike"
 NAME_HINT = "it must not depend on the names or their order"
 NodeChange = tuple[str, NodeState, NodeState]  # a name, and its node before and after a step
@@ -81,8 +80,7 @@ class PredicateCheck(Equivariance):
         """
         slots = [*self.projections]
         for slot in slots:  # the list grows during the loop
-            # The branch limits survive a rebuild, so that request is stored among them.
-            if WHOLE_VALUES + self.name in self.compiler.branch_limits:
+            if self.name in self.compiler.learned.whole_value_properties:
                 self.projections[slot] = {None}
             for generator in self.symmetry.generators:
                 if (image := generator.slots[slot]) not in self.projections:
@@ -131,7 +129,7 @@ class PredicateCheck(Equivariance):
         """Classify a value's renamings. Requests a rebuild if a swap splits a class.
 
         A class is split if a swap maps two of its members to different classes. The rebuilt model
-        then observes whole values; a branch limit carries that request.
+        then observes whole values.
         """
         swapped = self.symmetry.swapped
         classes = dict[int, int]()  # value id -> class, for this orbit
@@ -146,8 +144,7 @@ class PredicateCheck(Equivariance):
         for member, number in classes.items():
             images = [classes[image] for image in swapped[member]]
             if self.class_images.setdefault(number, images) != images:
-                # Only the presence of the key matters, not the limit of 1.
-                raise BranchLimitExceeded(1, WHOLE_VALUES + self.name)
+                raise RebuildWith(Learned(whole_value_properties=frozenset({self.name})))
         self.classes |= classes
 
     def key(self, argument: Input) -> Hashable:

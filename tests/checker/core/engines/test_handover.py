@@ -16,10 +16,10 @@ from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.engines.memoized import engine as memoized
 from roamcheck.checker.core.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.core.search import reference
-from roamcheck.model.compiler.steps import DISTINCT_MESSAGES
 from roamcheck.model.effects import StepGroup
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.values.identity import identity
 from support.toys import TwoPhase, counter
 
@@ -152,8 +152,8 @@ def test_hand_over_repeats_no_step(early_hand_over, evaluations):
 @pytest.mark.parametrize("order", ["fifo", "any"])
 def test_hand_over_repeats_no_handler_of_a_network(order, early_hand_over, evaluations):
     network = Network({"sender": Sender(), "receiver": Receiver()}, order=order, losses=1)
-    limits = {"timeout": 4, "deliver": 4, DISTINCT_MESSAGES: 4}
-    result = load(network).with_branch_limits(limits).with_model(auto.explore)
+    limits = Learned(outcomes={"timeout": 4, "deliver": 4}, distinct_messages=4)
+    result = load(network).with_learned(limits).with_model(auto.explore)
     assert result.collision_bound
     assert len(evaluations) == len(set(evaluations)) > 0
 

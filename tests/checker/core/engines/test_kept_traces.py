@@ -16,9 +16,9 @@ from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavai
 from roamcheck.checker.core.liveness.properties import Refutation
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.verdicts.findings import Finding, record
-from roamcheck.model.compiler.execution import DiallingDetected
-from roamcheck.model.effects import BranchLimitExceeded
+from roamcheck.model.effects import too_many_outcomes
 from roamcheck.nodes.errors import EngineSetupError, ModelError
+from roamcheck.nodes.learned import Learned, RebuildWith
 
 ENGINES = [
     pytest.param({"engine": "reference"}, id="reference"),
@@ -27,7 +27,11 @@ ENGINES = [
     pytest.param({"engine": "spark"}, id="spark", marks=pytest.mark.integration),
 ]
 ABORTS = [KeyboardInterrupt(), MemoryError(), EngineSetupError("the engine is gone")]
-REBUILDS = [BranchLimitExceeded(2, "timeout"), DiallingDetected(), SymmetryUnavailable("no")]
+REBUILDS = [
+    too_many_outcomes("timeout", 2, 1),
+    RebuildWith(Learned(has_dialling=True)),
+    SymmetryUnavailable("no"),
+]
 
 
 class Worker(Node):
@@ -320,10 +324,10 @@ def test_goal_that_an_unfinished_search_has_not_reached_is_unknown(options):
 @pytest.mark.integration
 def test_kept_path_is_renumbered_for_a_model_with_more_steps():
     system = load(Path(__file__).parents[4] / "examples" / "paxos.py")
-    learned = check(system).system
-    old = learned.with_model(lambda model: model)
-    doubled = {key: 2 * limit for key, limit in learned.branch_limits.items()}
-    new = learned.with_branch_limits(doubled).with_model(lambda model: model)
+    system = check(system).system
+    old = system.with_model(lambda model: model)
+    more = Learned(outcomes={"deliver": 2}, distinct_messages=2 * system.learned.distinct_messages)
+    new = system.with_learned(more).with_model(lambda model: model)
     path = auto.explore(old, max_states=5_000).paths["chosen"]
     before = path.steps
     after = Finding("chosen", path, old, is_shortest=True).moved_to(new).path.steps

@@ -86,7 +86,7 @@ def can_be_played(network, system, model, steps, timing, loop_start):
                 }
         return bool(states)
 
-    return system.with_branch_limits(Scale(SECOND).as_limits()).with_model(play)
+    return system.with_learned(Scale(SECOND).as_learned()).with_model(play)
 
 
 @pytest.mark.integration
@@ -104,7 +104,7 @@ def widened(network, seed, monkeypatch):
     if seed % 3 == 0:
         monkeypatch.setattr(ticks, "FEW_TICKS", 1)
     scale = Scale(SECOND, horizon=1) if seed % 3 == 0 else Scale(2 * SECOND, horizon=4)
-    return load(network).with_branch_limits(scale.as_limits())
+    return load(network).with_learned(scale.as_learned())
 
 
 @pytest.mark.integration
@@ -162,7 +162,7 @@ class Dialler:
 def test_parallel_connections_have_times_that_can_be_played(scale):
     nodes = {"a": Dialler("b"), "b": Dialler("a")}
     network = Network(nodes, links=[], transport="tcp", latency=(1, 3), disconnects=1)
-    system = load(network).with_branch_limits(scale.as_limits())
+    system = load(network).with_learned(scale.as_learned())
     actions = set()
     for seed in range(8):
         system, model, steps, loop_start = random_walk(system, seed)

@@ -44,7 +44,7 @@ def alarms():
 
 
 def coarse():
-    return load(alarms()).with_branch_limits(COARSE.as_limits())
+    return load(alarms()).with_learned(COARSE.as_learned())
 
 
 def indices(model, *labels):
@@ -132,7 +132,7 @@ def test_replay_checks_the_timing_again(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("scale", [Scale(50_000_000, horizon=4), Scale(1_000_000, horizon=8)])
 def test_trace_carries_over_to_a_refined_scale(trace, scale):
-    builder = trace.system.with_branch_limits(scale.as_limits()).builder()
+    builder = trace.system.with_learned(scale.as_learned()).builder()
     moved = builder.with_model(
         lambda model: build_trace(builder.system, model, path_in(model, trace), engine="test")
     )

@@ -10,7 +10,7 @@ from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.memoized.partial_order import attempt
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search.reference import explore
-from roamcheck.model.compiler.faults.connections import LANES
+from roamcheck.nodes.learned import Learned
 from support.oracle.generator import pick
 
 ENGINES = pytest.mark.parametrize(
@@ -220,7 +220,10 @@ def test_lanes_add_no_states_to_a_model_without_parallel_connections():
 
     lanes, states = system.builder().with_layout(measure)
     assert lanes == 1
-    assert system.with_branch_limits({LANES: 3}).builder().with_layout(measure) == (3, states)
+    assert system.with_learned(Learned(parallel_connections=3)).builder().with_layout(measure) == (
+        3,
+        states,
+    )
 
 
 @dataclass(frozen=True)

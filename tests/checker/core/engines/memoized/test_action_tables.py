@@ -15,6 +15,7 @@ from roamcheck.model.compiler.branching import NodeAction
 from roamcheck.model.compiler.hints import NO_HINTS
 from roamcheck.model.effects import step_groups
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.learned import Learned
 
 MEMOIZING = [auto.explore, compiled.explore]
 
@@ -123,7 +124,7 @@ def test_compiled_engine_keeps_its_tables_when_a_branch_limit_grows():
 @pytest.mark.parametrize("explore", MEMOIZING)
 def test_peer_timer_is_evaluated_once_for_all_nonempty_channels(explore):
     network = system()
-    network = network.with_branch_limits({"timeout": 4, "deliver": 4})
+    network = network.with_learned(Learned(outcomes={"timeout": 4, "deliver": 4}))
     evaluations = network.with_model(explore).growth.evaluations
     timeouts = sum(n for step, n in evaluations.items() if step.startswith("timeout"))
     assert timeouts == 3 * 2  # in each round, with and without messages in flight
@@ -131,7 +132,7 @@ def test_peer_timer_is_evaluated_once_for_all_nonempty_channels(explore):
 
 def test_replacing_one_step_dissolves_its_group():
     network = system()
-    network = network.with_branch_limits({"timeout": 3})
+    network = network.with_learned(Learned(outcomes={"timeout": 3}))
     model = network.with_model(lambda model: model)
     assert step_groups(model)[-1].size == 3
     steps = (*model.steps[:-1], replace(model.steps[-1], act=lambda _: None))

@@ -1,0 +1,89 @@
+"""What searches have learned about a network, and how they ask for a model that allows for it.
+
+Handlers are opaque Python, so much about them shows only when they run. The first model assumes
+the simplest case. A step that finds otherwise raises `RebuildWith`, and the search is repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from .errors import RebuildModel
+
+ClockSetting = Literal["level", "memory", "reach"]  # see `programs/runtime/clock.py`
+
+
+@dataclass(frozen=True, kw_only=True)
+class Learned:
+    """The facts that a model is built from, beside its network. Its steps and slots depend on them.
+
+    The defaults are the first assumptions. A fact is never withdrawn: `a | b` has the flags and
+    members of both records, and the greater of each number.
+    """
+
+    # Room in the model.
+    outcomes: Mapping[str, int] = field(default_factory=dict)  # by action; 1 unless listed
+    distinct_messages: int = 1  # on one unordered channel
+    parallel_connections: int = 1  # live TCP connections between two nodes
+    connection_numbers: int = 1  # of the ended connections between two nodes
+
+    # What nodes and moves do.
+    has_dialling: bool = False  # a node opens or closes a link
+    has_resets: bool = False  # a function move resets a node
+    has_unretrieved_exceptions: bool = False  # in a program's tasks
+    changing_classes: frozenset[str] = frozenset()  # their instances change class
+    gained_handlers: frozenset[str] = frozenset()  # by such a change
+    ordered_classes: frozenset[str] = frozenset()  # their dict order matters
+
+    # What properties do.
+    properties_change_arguments: bool = False
+    properties_read_dict_order: bool = False
+    whole_value_properties: frozenset[str] = frozenset()  # symmetry is verified on whole values
+
+    # Each forces an encoding of unlimited duplicates; see `NetworkCompiler.keeps_delivered`.
+    explicit_duplicates: bool = False
+    persistent_messages: bool = False
+
+    # Time, in microseconds; see `model/compiler/faults/ticks.py`.
+    durations: frozenset[int] = frozenset()  # the exact tick divides them
+    may_widen: bool = False
+    longest_duration: int = 0  # of those that took too many ticks
+    tick_bounds: frozenset[int] = frozenset()  # a widened tick exceeds none of them
+    horizon: int = 0  # the ticks that a long timer counts; 0 until one is chosen
+    stays_exact: bool = False  # overrides all that asks for widening
+
+    # How much the clock of each program remembers, by node and setting; 0 unless listed.
+    clocks: Mapping[tuple[str, ClockSetting], int] = field(default_factory=dict)
+
+    @property
+    def is_widened(self) -> bool:
+        """Whether durations are rounded outwards to a coarser tick than the exact one."""
+        return bool(self.longest_duration or self.tick_bounds) and not self.stays_exact
+
+    def __or__(self, other: Learned) -> Learned:
+        merged: dict[str, Any] = {}
+        for name, ours in vars(self).items():
+            theirs = getattr(other, name)
+            if isinstance(ours, Mapping):
+                merged[name] = {**ours, **{k: max(n, ours.get(k, n)) for k, n in theirs.items()}}
+            else:
+                merged[name] = max(ours, theirs) if isinstance(ours, int) else ours | theirs
+        return Learned(**merged)
+
+
+NOTHING_LEARNED = Learned()
+
+
+class RebuildWith(RebuildModel):
+    """The model must be built again with these facts added."""
+
+    def __init__(self, learned: Learned) -> None:
+        super().__init__(learned)
+        self.learned = learned
+
+
+def grown(limit: int, needed: int) -> int:
+    """Return what replaces a limit that is too low. Doubling keeps the restarts logarithmic."""
+    return max(needed, 2 * limit)

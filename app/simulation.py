@@ -18,7 +18,7 @@ from roamcheck.checker.core.support.options import require_choice, require_integ
 from roamcheck.checker.core.support.text import format_table
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.verdict import Counterexample, ExitCode
 from roamcheck.checker.explorer.sampling.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from roamcheck.checker.explorer.sampling.monitor import Finding, Monitor, final_cycle
@@ -339,7 +339,7 @@ def successor(graph: LazyGraph, node: StateNode, step: int) -> StateNode | Excep
     try:
         after = fire(graph.model, graph.model.steps[step], graph.state(node))
     except Exception as error:
-        if not is_handler_failure(graph.model, error):
+        if not graph.model.semantics.is_failure(error):
             raise
         return error
     assert not isinstance(after, Disabled)

@@ -5,29 +5,28 @@ with a declared *footprint*: it dequeues from at most one channel, reads and may
 slots, and appends messages to others without reading them. `fire` applies a step to a state and
 defines the semantics. An engine may evaluate a step once per distinct input and memoize the result.
 
-This module is independent of nodes and of publish/subscribe. The optional facts that optimizations
-use are in `compiler/hints.py`.
+This module is independent of nodes and of publish/subscribe.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import InitVar, dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Any
 from warnings import warn
 
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
 from . import deprecated
-from .compiler.hints import NO_HINTS, ReductionHints
 
 Slot = int  # an index into the state vector
 Value = Hashable  # the immutable content of a slot
 SlotItem = Hashable  # appended to a slot: a message, or an update of auxiliary state
 State = tuple[Value, ...]
+StepKey = tuple[str, tuple[tuple[str, str], ...]]  # a step's action and arguments
 Projection = Callable[[Any], Hashable]  # maps a slot's value to a key for the part that is read
 
 
@@ -285,6 +284,110 @@ class Measure:
     value: Callable[[tuple[Value, ...]], float] = field(compare=False, repr=False)
 
 
+def never_commute(slot: Slot, first: Step, second: Step) -> bool:
+    return False
+
+
+@dataclass(frozen=True, slots=True)
+class ReductionHints:
+    """State-dependent footprints and commutativity of a model's steps.
+
+    They shrink memo tables and enable partial-order reduction. The compiler derives them, so users
+    never write any. Verdicts are the same without them.
+
+    * `dynamic_footprints`: by step, a slot and a function from its value to a smaller footprint, or
+      to Disabled. The step receives that footprint's `message`, if it has one.
+    * `append_bounds`: by step, a slot and a function from its value to the only slots to which the
+      step can append. All entries name the same slot.
+    * `commute(slot, first, second)`: the two steps' updates of the slot commute, and neither
+      enables or disables the other.
+    """
+
+    dynamic_footprints: Mapping[StepKey, tuple[Slot, Callable[[Any], Footprint | Disabled]]] = (
+        field(default_factory=dict)
+    )
+    append_bounds: Mapping[StepKey, tuple[Slot, Callable[[Any], frozenset[Slot]]]] = field(
+        default_factory=dict
+    )
+    commute: Callable[[Slot, Step, Step], bool] = never_commute
+    # Where engines keep memo tables for the next search. Models share it if they differ only in the
+    # number of steps per action. None: nothing is kept.
+    learned: dict[Any, Any] | None = None
+    symmetry: Any = None  # a `checker.engines.symmetry.canonical.Symmetry`; engines must use it
+    findings: Any = None  # a `checker.verdicts.findings.Findings`, where engines record paths
+    # Receives the memo tables of a search in Python, so that the audit can test them.
+    keep_tables: Callable[[Any], object] | None = None
+
+
+NO_HINTS = ReductionHints()
+
+
+class Semantics:
+    """The rules for a model's executions on which networks and scenarios differ; here a network's.
+
+    A *move* is a step of the environment.
+    """
+
+    # Whether the environment has a budget of moves and may stop at any time. An execution then ends
+    # in a quiescent state with the budget spent, and only cycles of node steps count. They are
+    # sought on the complete graph. Otherwise an execution ends where no fair step is enabled, and
+    # any fair cycle counts, also in a part of the graph.
+    has_move_budget = False
+    # Whether the hints tell which steps are independent, so that the compiled engine can reduce the
+    # search. Otherwise a search in Python learns that, and its reduction preserves no liveness.
+    declares_independence = False
+    # Whether vacuity is detected by searching for each `Property.premise`, and not from the counts.
+    declares_premises = False
+    # Whether the steps run a user's handlers. States may then hold objects of any class, and a
+    # search may find that the model has to be rebuilt.
+    runs_handlers = True
+
+    def fairness_class(self, model: Model, index: int) -> int | None:
+        """Return the obligation that a step discharges, or None if it need never be taken."""
+        return index if model.steps[index].kind.is_fair else None
+
+    def has_dynamic_class(self, step: Step) -> bool:
+        """Return whether `step.fairness_class` decides its obligation instead, in each state."""
+        return step.fairness_class is not None
+
+    def is_internal(self, step: Step) -> bool:
+        """Return whether a cycle with this step can refute termination."""
+        return step.kind not in (StepKind.ENVIRONMENT, StepKind.MAY)
+
+    def is_failure(self, error: BaseException) -> bool:
+        """Return whether `error`, raised by a step, is a protocol bug, not misuse of roamcheck."""
+        return isinstance(error, HandlerError)
+
+
+class ScenarioSemantics(Semantics):
+    """The rules of a publish/subscribe scenario, and of any other model that has `idle`."""
+
+    has_move_budget = True
+    declares_independence = True
+    declares_premises = True
+    runs_handlers = False
+
+    def fairness_class(self, model: Model, index: int) -> int | None:
+        """Return the slot that a node's step serves, unless that may stay busy forever."""
+        step = model.steps[index]
+        is_fair = step.kind.is_node_step and step.serves not in model.unfair_slots
+        return step.serves if is_fair else None
+
+    def has_dynamic_class(self, step: Step) -> bool:
+        return False
+
+    def is_internal(self, step: Step) -> bool:
+        return step.kind.is_node_step
+
+    def is_failure(self, error: BaseException) -> bool:
+        # The steps call the protocol's functions directly, so nothing wraps their exceptions.
+        return not isinstance(error, RoamcheckError | MemoryError)
+
+
+NETWORK_SEMANTICS = Semantics()
+SCENARIO_SEMANTICS = ScenarioSemantics()
+
+
 def undeclared_idle(slot: Slot, value: Value) -> bool:
     """The placeholder for `Model.idle`: quiescence is then derived from the enabled steps."""
     raise AssertionError("Model.idle was called, but the model does not define it")
@@ -334,12 +437,21 @@ class Model:
         return self.idle is not undeclared_idle
 
     @property
-    def is_scenario(self) -> bool:
-        """Whether this is a pub/sub scenario, and not a user's network.
+    def semantics(self) -> Semantics:
+        return SCENARIO_SEMANTICS if self.declares_quiescence else NETWORK_SEMANTICS
 
-        The two differ in fairness, kinds of property and reduction. Only a scenario has `idle`.
-        """
-        return self.declares_quiescence
+    @property
+    def is_scenario(self) -> bool:
+        """For heuristics that are tuned to the kind of model. Verdicts depend on `semantics`."""
+        return self.semantics is SCENARIO_SEMANTICS
+
+    def is_busy(self, slot: Slot, value: Value) -> bool:
+        """Return whether `idle` says that the slot has pending work."""
+        return self.declares_quiescence and not self.idle(slot, value)
+
+    def is_idle(self, state: State) -> bool:
+        """Return whether the state is known to be quiescent without firing a step."""
+        return self.declares_quiescence and self.quiescent(state)
 
     def satisfies_constraints(self, state: State) -> bool:
         """Return whether the state satisfies the state constraint."""
@@ -439,8 +551,7 @@ def footprint_in_state(model: Model, step: Step, state: State) -> Footprint | Di
     if key not in model.hints.dynamic_footprints:
         return step.footprint
     slot, narrow = model.hints.dynamic_footprints[key]
-    footprint: Footprint | Disabled = narrow(state[slot])
-    return footprint
+    return narrow(state[slot])
 
 
 def step_input(step: Step, state: State) -> StepContext:

@@ -70,8 +70,9 @@ def explore(
 
         # `symmetric` is the model prepared for symmetry reduction. `as_reduced` labels the result.
         return as_reduced(search(symmetric, reduce=False), symmetric)  # no partial-order reduction
-    # A scenario is also tested for vacuous properties.
-    return vacuity.explore_with_vacuity(search, model) if model.is_scenario else search(model)
+    if model.semantics.declares_premises:
+        return vacuity.explore_with_vacuity(search, model)
+    return search(model)
 
 
 class ReferenceEngine(Engine):
@@ -100,7 +101,7 @@ class TabledEngine(Engine):
             from .engines.compiled.storage.checkpoint import Checkpoint  # loads numpy
             from .networks.observations import Observations
 
-            is_reduced = reduce and model.is_scenario  # the kernels reduce only scenarios
+            is_reduced = reduce and model.semantics.declares_independence  # else the kernels do not
             inputs = checkpoint_inputs(builder, model, is_reduced, options.fingerprint_bits)
             checkpoint = Checkpoint(
                 Path(options.checkpoint), inputs, options.resume, Observations(model, builder)

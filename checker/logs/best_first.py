@@ -18,7 +18,7 @@ from itertools import count, islice
 from math import inf
 from time import monotonic
 
-from roamcheck.checker.core.verdicts.failures import is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import summarize
 from roamcheck.checker.explorer.sampling.lazy_graph import StateNode
 from roamcheck.model.compiler.text import ADDRESS
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
@@ -385,7 +385,7 @@ class LogSearch(StepSelector):
         try:
             return fire(self.model, self.model.steps[index], state)
         except Exception as error:
-            if not is_handler_failure(self.model, error):
+            if not self.model.semantics.is_failure(error):
                 raise
             return error
 
@@ -412,12 +412,12 @@ class LogSearch(StepSelector):
             # A message that stays on its channel after delivery need not arrive again.
             if number == self.tick or not step.needs_effect
         ]
-        # In a scenario, which declares quiescence, only the listed moves must happen.
+        # Of a budget of moves, only the listed ones must happen.
         required_moves = [
             number
             for number, step in enumerate(self.model.steps)
             if step.kind is StepKind.ENVIRONMENT
-            and (not self.model.is_scenario or "move" in dict(step.arguments))
+            and (not self.model.semantics.has_move_budget or "move" in dict(step.arguments))
         ]
         return [*node_steps, *required_moves]
 

@@ -14,7 +14,7 @@ from itertools import chain
 from operator import eq
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.verdicts.failures import format_error, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import format_error, summarize
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.compiler.layout import GROUND, NodeLayout
@@ -235,7 +235,7 @@ class Matcher:
                 number, head, tuple([state[slot] for slot in step.footprint.reads])
             )
         except Exception as error:
-            if not is_handler_failure(self.model, error):
+            if not self.model.semantics.is_failure(error):
                 raise
             return f"the model raises {summarize(error)}"
         if isinstance(outcome, Disabled):

@@ -83,7 +83,7 @@ class Estimates:
 
     def may_wait_forever(self) -> bool:
         """Return whether a scenario's protocol can keep its remaining moves waiting forever."""
-        shapes = self.shapes.values() if self.graph.model.is_scenario else ()
+        shapes = self.shapes.values() if self.graph.model.semantics.has_move_budget else ()
         return any(each.components_avoiding(each.spent).states.any() for each in shapes)
 
     def probability(self, prop: Property, rates: Sequence[float]) -> PropertyProbability:

@@ -26,7 +26,6 @@ from roamcheck.checker.core.engines.compiled.cycles.edge_arrays import EdgeArray
 from roamcheck.checker.core.liveness.fairness import Fairness
 from roamcheck.checker.core.liveness.graph import PRUNED
 from roamcheck.checker.core.liveness.properties import is_satisfiable
-from roamcheck.checker.core.verdicts.failures import is_handler_failure
 from roamcheck.checker.core.verdicts.unreached import Caveat
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
@@ -47,7 +46,7 @@ class TolerantFairness(Fairness):
         try:
             return super().dynamic_class(index, context)
         except Exception as error:
-            if not is_handler_failure(self.model, error):
+            if not self.model.semantics.is_failure(error):
                 raise
             return index
 
@@ -84,10 +83,7 @@ class LossGraph:
         self.states.fairness = TolerantFairness(model)
         self.explored = self.padded(self.states.states)
         self.terminal = self.padded(self.states.terminal)
-        if model.declares_quiescence:
-            self.quiescent = self.padded(np.array(search.quiescent, bool)[expanded])
-        else:
-            self.quiescent = self.padded(~np.array(search.is_active[:count], bool))
+        self.quiescent = self.padded(np.array(search.quiescent, bool)[expanded])
 
     def padded(self, states: Mask) -> Mask:
         return np.append(states, np.zeros(len(EXTRA_STATES), bool))
@@ -147,7 +143,7 @@ class LossGraph:
         number = np.searchsorted(key[losses], key[edges], "right") - first
         self.deferred = losses[~is_member(key[losses], np.sort(key[edges]))]
         # A scenario may spare kinds of message. In a network, a loss can only have been deferred.
-        if not self.model.is_scenario and np.any((number == 0) & (toss[edges] != NO_TOSS)):
+        if self.model.semantics.runs_handlers and np.any((number == 0) & (toss[edges] != NO_TOSS)):
             raise UsageError(
                 "probability cannot take a `returned` whose message a synchronous receiver defers"
             )
@@ -214,7 +210,7 @@ class Process:
         edges = self.edge[choices[is_fair]]
         classes = np.zeros(len(choices), np.int64)
         classes[is_fair] = graph.states.label(graph.source[edges], edges)
-        if forces_moves and graph.model.is_scenario:
+        if forces_moves and graph.model.semantics.has_move_budget:
             is_move = np.array([s.kind is StepKind.ENVIRONMENT for s in graph.model.steps])[steps]
             classes[is_move] = len(graph.model.layout.slots) + steps[is_move]  # after the slots
             is_fair |= is_move

@@ -71,7 +71,8 @@ class Objectives:
 
     def components_avoiding(self, states: Mask) -> Components:
         """Return the end components outside `states`, in which even the best scheduler may stay."""
-        if not self.graph.model.is_scenario and not np.any(states & self.components.states):
+        has_move_budget = self.graph.model.semantics.has_move_budget
+        if not has_move_budget and not np.any(states & self.components.states):
             return self.components
         return self.process.fair_components(self.process.choices_in(~states), forces_moves=True)
 
@@ -100,7 +101,7 @@ class Objectives:
     def terminates(self, prop: Property) -> Objective:
         """Return the objective of ending once the moves are over, in a state without violation."""
         graph = self.graph
-        is_over = self.spent if graph.model.is_scenario else graph.terminal
+        is_over = self.spent if graph.model.semantics.has_move_budget else graph.terminal
         broken = graph.failing(prop.predicates, graph.quiescent & is_over)
 
         def good() -> Mask:

@@ -18,8 +18,7 @@ from roamcheck.checker.core.engines.memoized.memo_tables import Case, Row, make_
 from roamcheck.checker.core.liveness.graph import PRUNED
 from roamcheck.checker.core.search.reference import PROGRESS_INTERVAL
 from roamcheck.checker.core.support.interrupts import check_interrupt
-from roamcheck.checker.core.verdicts.failures import is_handler_failure
-from roamcheck.model.interface import Disabled, Model, fire
+from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 
 from .coins import Coins
 from .rates import Loss
@@ -42,7 +41,6 @@ class LossSearch(MemoizedSearch):
         self.depth_limit = depth_limit  # on the path by which a state was first reached
         self.is_too_deep = False  # whether that left a state unexpanded
         self.expanded = array("i")
-        self.is_active = bytearray()  # for each of `expanded`: a node's step leaves the state
         self.layer = 0
         self.next_report = 0.0  # the time at which progress is due
         self.queue: deque[int] = deque()  # the rest of this layer
@@ -59,7 +57,7 @@ class LossSearch(MemoizedSearch):
             self.add(row, origin=-1 - index, arrival=0)
         return self.ids.get(row, PRUNED)
 
-    def check_state(self, i: int) -> None:
+    def check_kinds(self, i: int, kinds: set[PropertyKind]) -> None:
         """Do nothing: the properties are evaluated on the whole graph at once."""
 
     def index_invariants(self) -> None:
@@ -115,7 +113,7 @@ class LossSearch(MemoizedSearch):
         try:
             steps, targets, is_active = self.inner_loop(i)
         except Exception as error:
-            if self.current_step < 0 or not is_handler_failure(self.model, error):
+            if self.current_step < 0 or not self.model.semantics.is_failure(error):
                 raise
             steps, targets, is_active = self.fire_past_exceptions(i)
         queued = self.queued
@@ -137,7 +135,8 @@ class LossSearch(MemoizedSearch):
         self.graph.steps.extend(steps)
         self.graph.targets.extend(targets)
         self.graph.out.append(len(self.graph.steps))
-        self.is_active.append(is_active)
+        if not is_active:
+            self.check_inactive(i, steps)
         self.expanded.append(i)
 
     def fire_past_exceptions(self, i: int) -> tuple[list[int], list[int], bool]:
@@ -180,6 +179,6 @@ class LossSearch(MemoizedSearch):
 
     def record_exception(self, error: Exception) -> None:
         """Remember a handler's exception, and raise any other."""
-        if not is_handler_failure(self.model, error):
+        if not self.model.semantics.is_failure(error):
             raise error
         self.exception = self.exception or error

@@ -171,13 +171,13 @@ def run_search(
 def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:
     """Check liveness on the whole graph, or on the part that a network's search expanded.
 
-    `is_exhausted` says that every reachable state was expanded. A scenario, which declares its
-    quiescent states, is checked only then. Returns Unknown if the driver lacks the memory.
+    `is_exhausted` says that every reachable state was expanded. A model with a budget of
+    moves is checked only then. Returns Unknown if the driver lacks the memory.
     """
     from .cycles import check_cycles
     from .liveness import check_on_driver, required_bytes
 
-    if search.model.is_scenario:
+    if search.model.semantics.has_move_budget:
         return check_cycles(search) if is_exhausted else no_cycles()
     # A step raised, or the user asked to stop at the first violation: the outcome is decided.
     if search.failed is not None or search.is_at_first_violation():
@@ -249,7 +249,7 @@ def make_exploration(
         counts,
         complete,
         failed,
-        supports=BASIC_KINDS if model.is_scenario else NETWORK_KINDS,
+        supports=BASIC_KINDS if model.semantics.has_move_budget else NETWORK_KINDS,
         vacuous=cycles.liveness.vacuous,
         has_fair_execution=cycles.liveness.has_fair_execution,
     )

@@ -23,7 +23,7 @@ from roamcheck.checker.core.engines.compiled.engine import invariants_only
 from roamcheck.checker.core.engines.compiled.search import CompiledSearch
 from roamcheck.checker.core.engines.compiled.storage.store import Chunk
 from roamcheck.checker.core.search.reference import PER_STATE_KINDS
-from roamcheck.model.interface import Model, PropertyKind, StepKind
+from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.native import extension as kernels
 from roamcheck.nodes.errors import ModelError
 
@@ -52,17 +52,20 @@ class Expander:
         model = replica.model
         self.replica = replica
         self.model = model
-        self.search = CompiledSearch(checked_on_discovery(model))
+        self.derives_quiescence = not model.declares_quiescence
+        self.search = CompiledSearch(
+            checked_on_discovery(model) if self.derives_quiescence else model
+        )
         self.tables = self.search.tables
         # A user's network may hold classes of the same name, which only the codec tells apart.
-        if not model.is_scenario:
+        if model.semantics.runs_handlers:
             assert not self.tables.values
             self.tables.fingerprints = PortableFingerprints(replica.codec)
         self.value_ids = ValueIdMap(self.tables, replica.codec)
         self.loaded_value_files = 0  # how many of the driver's files of values have been read
         # The steps whose effects are recorded for `cycles`, which networks do not use.
         self.is_protocol_step = np.array(
-            [model.is_scenario and step.kind is StepKind.PROTOCOL for step in model.steps],
+            [model.semantics.has_move_budget and step.kind.is_node_step for step in model.steps],
             np.uint8,
         )
         # Process-local hash of a firing -> (change ID, change).
@@ -162,7 +165,7 @@ class Expander:
         ]
         # `busy` counts a state's slots that are not idle.
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
-        if not self.model.declares_quiescence:
+        if self.derives_quiescence:
             # Here only expanding a state shows that it is quiescent, so check `batch` instead.
             flags[:] = 0
             violations += self._check_quiescent_states(batch, labels)
@@ -387,11 +390,9 @@ def change_id(change: Change) -> int:
 def checked_on_discovery(model: Model) -> Model:
     """Return the model with only the predicates that new states need. Properties keep indices.
 
-    A model that declares its quiescent states is returned as it is. In any other, a property that
-    cannot be decided on an unexpanded state becomes an invariant without predicates.
+    The model does not declare its quiescent states. A property that cannot be decided on an
+    unexpanded state becomes an invariant without predicates.
     """
-    if model.declares_quiescence:
-        return model
     # Emptying a property, instead of removing it, keeps the indices of the others.
     properties = tuple(
         prop

@@ -220,9 +220,7 @@ class DistributedSearch:
         self.frontiers.append(files)
         self.levels = [len(states)]
         self.label_bound = len(states)
-        # In other models, a state is known to be quiescent only once it has been expanded.
-        if model.declares_quiescence:
-            self.quiescent = sum(map(model.quiescent, states))
+        self.quiescent = sum(map(model.is_idle, states))  # others show only on expansion
 
     def next_job(self) -> LevelJob:
         """Return the job for the next BFS level.
@@ -524,10 +522,8 @@ def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]
     Unless the model declares which states are quiescent, only expanding a state reveals that. RUN
     properties apply to quiescent states whose budget of moves and faults is spent.
     """
-    if not model.declares_quiescence:
-        return [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
-    kinds = [PropertyKind.EVERY_STATE]
-    if model.quiescent(state):
+    kinds = [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
+    if model.is_idle(state):
         kinds.append(PropertyKind.QUIESCENT)
         if model.spent(tuple(state[slot] for slot in model.budget)):
             kinds.append(PropertyKind.RUN)

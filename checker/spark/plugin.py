@@ -59,7 +59,7 @@ def probe_branching(options: EngineOptions, model: Model) -> None:
     A model is rebuilt when, for example, a step has more outcomes than it allows for. A scenario is
     not probed.
     """
-    if model.is_scenario:
+    if not model.semantics.runs_handlers:
         return
     limit = min(PROBE_STATES, options.max_states or PROBE_STATES)
     search = memoized.MemoizedSearch(model, limit, options.max_depth, options.first)

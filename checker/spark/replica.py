@@ -84,7 +84,7 @@ class Replica:
 
 def as_explored(model: Model) -> Model:
     """Return the model as the engines explore it: that of a scenario has vacuity checks."""
-    return vacuity.with_premises(model) if model.is_scenario else model
+    return vacuity.with_premises(model) if model.semantics.declares_premises else model
 
 
 def shipped_factory(builder: ModelBuilder) -> ModelFactory:

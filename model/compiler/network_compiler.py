@@ -18,6 +18,7 @@ from roamcheck.model.interface import (
     Footprint,
     Layout,
     Model,
+    ReductionHints,
     Slot,
     Step,
     StepKind,
@@ -43,7 +44,6 @@ from .dialling import Queue, peers_of
 from .execution import Outcome, StepExecution
 from .faults.base import Fault
 from .faults.registry import used_faults
-from .hints import ReductionHints
 from .layout import BUDGET, Accesses, without_origin
 from .moves import action_steps, apply_move, move_accesses, move_label, move_outcomes
 from .network_layout import NetworkLayout

@@ -20,6 +20,7 @@ from roamcheck.model.interface import (
     Slot,
     Step,
     StepContext,
+    StepKey,
     StepKind,
     Value,
 )
@@ -36,7 +37,6 @@ from .branching import Act as Act
 from .branching import SlotValues as SlotValues
 from .channels import Arrival, Removal, is_ready, payload
 from .execution import Outcome, StepExecution
-from .hints import StepKey
 from .layout import (
     BUDGET,
     GROUND,

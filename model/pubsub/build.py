@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 from roamcheck.model.compiler.execution import Outcome, StepExecution
-from roamcheck.model.compiler.hints import ReductionHints
 from roamcheck.model.compiler.layout import BUDGET, GROUND, HALF_OPEN, Channel, SlotName
 from roamcheck.model.compiler.steps import SlotValues
 from roamcheck.model.interface import (
@@ -16,6 +15,7 @@ from roamcheck.model.interface import (
     Footprint,
     Layout,
     Model,
+    ReductionHints,
     Slot,
     SlotSpec,
     Step,

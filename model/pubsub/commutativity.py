@@ -10,8 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from roamcheck.model.compiler.hints import StepKey
-from roamcheck.model.interface import Slot, Step
+from roamcheck.model.interface import Slot, Step, StepKey
 from roamcheck.spec.messages import BrokerId, SubscriberId
 
 from .overlay import Overlay

@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 from hypothesis import strategies as st
 
-from roamcheck.model.compiler.hints import ReductionHints
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -15,6 +14,7 @@ from roamcheck.model.interface import (
     Predicate,
     Property,
     PropertyKind,
+    ReductionHints,
     Slot,
     SlotItem,
     SlotSpec,

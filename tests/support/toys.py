@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
-from roamcheck.model.compiler.hints import ReductionHints
 from roamcheck.model.interface import (
     Disabled,
     Footprint,
@@ -16,6 +15,7 @@ from roamcheck.model.interface import (
     Predicate,
     Property,
     PropertyKind,
+    ReductionHints,
     Slot,
     SlotItem,
     SlotSpec,

@@ -128,7 +128,8 @@ class Lockstep:
         path: list[int] = []
         for index, state in taken:
             steps: dict[Row, int] = {}
-            for step, after in self.tables.transitions(position.row, self.is_idle(position.row)):
+            is_idle = self.tables.is_quiescent(position.row)
+            for step, after in self.tables.transitions(position.row, is_idle):
                 if after is not None and self.counterparts[step] == index:
                     steps.setdefault(after, step)
             if not steps:
@@ -143,7 +144,7 @@ class Lockstep:
         """Compare a state's properties and enabled steps. Then take a step, if there is one."""
         state, row = position
         transitions = self.searched(
-            "the next steps", lambda: [*self.tables.transitions(row, self.is_idle(row))]
+            "the next steps", lambda: [*self.tables.transitions(row, self.tables.is_quiescent(row))]
         )
         self.compare_properties(position, self.is_quiescent(row, transitions))
         successors: dict[int, list[Row]] = {}
@@ -257,9 +258,6 @@ class Lockstep:
     def compare_slot(self, slot: int, live: Any, value_id: int) -> Difference | None:
         name = self.model.layout.slots[slot].name
         return Comparison(has_sharing=False).difference(name, live, self.tables.values[value_id])
-
-    def is_idle(self, row: Row) -> bool:
-        return self.model.declares_quiescence and self.tables.is_quiescent(row)
 
     def is_quiescent(self, row: Row, transitions: Sequence[tuple[int, Row | None]]) -> bool:
         if self.model.declares_quiescence:

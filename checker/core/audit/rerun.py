@@ -15,7 +15,6 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.results.replay import path_in
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Disabled, Model, State, fire
 from roamcheck.nodes.errors import RoamcheckError
 
@@ -65,7 +64,7 @@ def attempt(
     try:
         return fire(model, model.steps[index], state)
     except Exception as error:
-        if not is_handler_failure(model, error):
+        if not model.semantics.is_failure(error):
             raise
         return None
 

@@ -59,14 +59,13 @@ def explore(
     options = replace(options, **changes)
     limits = options.max_states, options.max_depth, options.first
     phase = PythonPhase(model, limits, options.reduce and is_reducible(model))
-    is_network = not model.is_scenario
     notes: tuple[str, ...] = ()
     if (options.max_memory is None and checkpoint is None and not options.debug) or needs_python(
         model
     ):
         if (final := phase.run(observe)) is not None:
             return replace(phase.conclude(final, observe), seconds=monotonic() - began)
-    elif is_network and phase.reduce and not options.debug:
+    elif phase.reduce and not model.semantics.declares_independence and not options.debug:
         if (final := phase.try_reduction(options.max_memory, checkpoint, observe)) is not None:
             return phase.conclude(final, observe)
         option = "--max-memory" if checkpoint is None else "--checkpoint"
@@ -204,14 +203,14 @@ class PythonPhase:
     def schedule(self, search: MemoizedSearch, attempt: ReductionAttempt) -> None:
         """Choose what happens at `COMPILE_THRESHOLD` states. Only the kernels reduce scenarios.
 
-        A reducible scenario (a model that declares its idle slots) goes to the compiled engine. A
+        A reducible scenario (it declares its independent steps) goes to the compiled engine. A
         reducible network runs `attempt`, which tries partial-order reduction in Python, unless a
         resumed search is already past that size. Otherwise the search hands over once it is wide.
         """
         if needs_python(self.model):
             return
         search.milestone = COMPILE_THRESHOLD
-        if self.reduce and self.model.is_scenario:
+        if self.reduce and self.model.semantics.declares_independence:
             hand_over_by(search, COMPILE_THRESHOLD)
         elif COMPILE_THRESHOLD:
             is_untried = self.reduce and len(search.states) <= COMPILE_THRESHOLD
@@ -221,8 +220,6 @@ class PythonPhase:
         self, result: Exploration, observe: Callable[[Progress], None] | None
     ) -> Exploration:
         """Return the final result. A network that was too large gets its postponed reduction."""
-        if self.model.is_scenario:
-            return result
         max_states, _, _ = self.limits
         if "postponed" in self.learned and is_too_large(result, max_states):
             self.search = None  # free its states

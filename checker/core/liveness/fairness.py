@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from roamcheck.model.interface import Model, Slot, StepContext, StepKind
+from roamcheck.model.interface import Model, Slot, StepContext
 
 from .lasso import Edge
 
@@ -31,26 +31,17 @@ class Fairness:
         self.model = model
         steps = model.steps
         self.is_loss = [step.is_fair_loss for step in steps]
-        if model.is_scenario:  # one class per slot; the environment may stop at any time
-            # `serves` is the slot whose pending work a step processes. Only the protocol's own
-            # steps are fair, and not those that serve one of the `unfair_slots`.
-            slots = [s.serves if s.kind is StepKind.PROTOCOL else None for s in steps]
-            self.static = [NO_CLASS if s is None or s in model.unfair_slots else s for s in slots]
-            self.is_internal = [step.kind is StepKind.PROTOCOL for step in steps]
-        else:
-            # In a network, each fair step is a class of its own by default.
-            self.static = [i if step.kind.is_fair else NO_CLASS for i, step in enumerate(steps)]
-            self.is_internal = [
-                step.kind not in (StepKind.ENVIRONMENT, StepKind.MAY) for step in steps
-            ]
+        semantics = model.semantics
+        classes = (semantics.fairness_class(model, i) for i in range(len(steps)))
+        self.static = [NO_CLASS if class_id is None else class_id for class_id in classes]
+        self.is_internal = [*map(semantics.is_internal, steps)]
         self.is_fair = [class_id != NO_CLASS for class_id in self.static]
         # The steps whose class depends on the state, with the slots that decide it.
         self.dynamic: dict[int, tuple[Slot, ...]] = {}
-        if not model.is_scenario:
-            for i, step in enumerate(steps):
-                if step.fairness_class and (self.is_fair[i] or self.is_loss[i]):
-                    takes, reads = step.footprint.takes, step.footprint.reads
-                    self.dynamic[i] = (*reads,) if takes is None else (takes, *reads)
+        for i, step in enumerate(steps):
+            if semantics.has_dynamic_class(step) and (self.is_fair[i] or self.is_loss[i]):
+                takes, reads = step.footprint.takes, step.footprint.reads
+                self.dynamic[i] = (*reads,) if takes is None else (takes, *reads)
         self.class_ids: dict[Hashable, int] = {}  # a step's `fairness_class` result -> its number
 
     def dynamic_class(self, index: int, context: StepContext) -> int:

@@ -167,7 +167,8 @@ class Refutation:
         graph = self.graph
         active = graph.states ^ graph.terminal  # `^` removes the terminal states
         region = graph.fair_region(graph.states, active, internal=True)
-        if graph.model.is_scenario:  # under reduction, depth need not grow with the id
+        # The graph may be a reduced one, in which depth need not grow with the id.
+        if graph.model.semantics.declares_independence:
             region = region.sorted_by(graph.depth)
         self.add_lasso(region, active)
         return self

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.findings import path_to_failure
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.unreached import Caveat, Unreached
@@ -41,7 +41,7 @@ def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
     failed = exploration.failed
     if failed is None:
         return None
-    if not is_handler_failure(model, failed.cause):
+    if not model.semantics.is_failure(failed.cause):
         raise failed.cause
     return path_to_failure(failed)
 

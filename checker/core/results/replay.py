@@ -15,7 +15,7 @@ from roamcheck.checker.core.traces.recording import RecordedStep, Recording, is_
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceSource, TraceStep, with_times
 from roamcheck.checker.core.traces.violations import ReferenceSpace, find_violations, is_recurrent
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, in_real_time
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.verdict import Counterexample
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.model.compiler.durations import MICROSECONDS
@@ -50,7 +50,7 @@ def execute_step(
     try:
         after = fire(model, step, state)
     except Exception as error:
-        if not is_handler_failure(model, error):
+        if not model.semantics.is_failure(error):
             raise
         consumed = presenter.failed_input(step, state, error)
         return traced(consumed=consumed, after=state, error=error)
@@ -361,7 +361,7 @@ def why_disabled(model: Model, step: Step, state: State) -> str | None:
     try:
         after = fire(model, step, state)
     except Exception as error:
-        if not is_handler_failure(model, error):
+        if not model.semantics.is_failure(error):
             raise
         # A step whose handler raises counts as disabled here.
         return f"it does not raise {summarize(error)}"

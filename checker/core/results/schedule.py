@@ -34,7 +34,7 @@ from roamcheck.checker.core.traces.violations import (
 )
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.checker.core.verdicts.verdict import LIVENESS_KINDS
 from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire
 from roamcheck.nodes.errors import UsageError
@@ -349,7 +349,7 @@ class ScheduleSearch:
         try:
             after = fire(self.model, self.model.steps[index], point.state)
         except Exception as error:
-            if not is_handler_failure(self.model, error):
+            if not self.model.semantics.is_failure(error):
                 raise
             self.failure = self.failure or execution(point, [index])
             return None

@@ -93,8 +93,9 @@ class ReferenceSearch:
         self.graph = Adjacency(array("Q", [0]))
         # A scenario says which slots are idle. A network is quiescent if no node can change it.
         self.declares_quiescence = model.declares_quiescence
+        self.has_move_budget = model.semantics.has_move_budget
         has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
-        self.keeps_edges = self.model.is_scenario or has_liveness
+        self.keeps_edges = self.has_move_budget or has_liveness
         self.classify_steps()
         self.pruned: set[State] = set()  # by the state constraint
         self.admissions = Admissions(model)
@@ -119,7 +120,7 @@ class ReferenceSearch:
                 self.run(observe)
             except StopSearch:
                 # A cycle among the expanded states of a network is already a counterexample.
-                if not self.model.is_scenario and self.is_at_limit():
+                if not self.has_move_budget and self.is_at_limit():
                     self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)
         except KeyboardInterrupt:
@@ -221,13 +222,18 @@ class ReferenceSearch:
             self.graph.steps.extend(steps)
             self.graph.targets.extend(targets)
             self.graph.out.append(len(self.graph.steps))
-        if not self.declares_quiescence:
-            self.quiescent[i] = not is_active
-            if self.quiescent[i]:
-                self.check_kinds(i, {PropertyKind.QUIESCENT})
-                # An execution may end here only if fairness forces no step.
-                if not any(map(self.is_fair.__getitem__, steps)):
-                    self.check_kinds(i, {PropertyKind.RUN})
+        if not is_active:
+            self.check_inactive(i, steps)
+
+    def check_inactive(self, i: int, steps: list[int]) -> None:
+        """Check state i, which no node's step leaves, as quiescent. `steps` are enabled there."""
+        if self.declares_quiescence:  # then `add` has decided that
+            return
+        self.quiescent[i] = True
+        self.check_kinds(i, {PropertyKind.QUIESCENT})
+        # An execution may end here only if fairness forces no step.
+        if not any(map(self.is_fair.__getitem__, steps)):
+            self.check_kinds(i, {PropertyKind.RUN})
 
     def successors(self, i: int) -> Iterator[tuple[int, State | None]]:
         """Yield each enabled step and its successor, or None if Pruned. Raises StepFailed."""
@@ -252,7 +258,7 @@ class ReferenceSearch:
         self.states.append(state)
         self.origin.append(origin)
         self.arrival.append(arrival)
-        self.quiescent.append(self.declares_quiescence and self.is_quiescent(state))
+        self.quiescent.append(self.is_idle(state))
         self.check_state(i)
 
     def check_state(self, i: int) -> None:
@@ -279,8 +285,8 @@ class ReferenceSearch:
         results = (self.evaluate(predicate, state) for predicate in prop.predicates)
         return next((violation for violation in results if violation is not None), None)
 
-    def is_quiescent(self, state: State) -> bool:
-        return self.model.quiescent(state)
+    def is_idle(self, state: State) -> bool:
+        return self.model.is_idle(state)
 
     def is_budget_spent(self, i: int) -> bool:
         """Return whether the environment has no move left in state i."""
@@ -304,10 +310,11 @@ class ReferenceSearch:
 
     def check_cycles(self) -> None:
         """Check the liveness and recurrence properties on the complete graph."""
-        states = self.count_cycles() if self.model.is_scenario else range(len(self.states))
-        self.check_liveness(states)
-        if self.model.is_scenario:
+        if self.has_move_budget:
+            self.check_liveness(self.count_cycles())
             self.counterexamples |= check_recurrence(self)
+        else:
+            self.check_liveness(range(len(self.states)))
 
     def check_liveness(self, states: Collection[int]) -> None:
         """Check the liveness properties on the subgraph of `states`, which must be expanded."""
@@ -374,7 +381,7 @@ class ReferenceSearch:
             complete=complete,
             failed=failed,
             reduced=self.is_reduced,
-            supports=SCENARIO_KINDS if self.model.is_scenario else NETWORK_KINDS,
+            supports=SCENARIO_KINDS if self.has_move_budget else NETWORK_KINDS,
             vacuous=self.liveness.vacuous,
             has_fair_execution=self.liveness.has_fair_execution,
         )

@@ -11,7 +11,6 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Generic, TypeVar
 
 from roamcheck.checker.core.liveness.fairness import Fairness
-from roamcheck.checker.core.verdicts.failures import is_handler_failure
 from roamcheck.checker.core.verdicts.verdict import RECURRENCE_KINDS, nontermination
 from roamcheck.model.interface import (
     Disabled,
@@ -39,6 +38,7 @@ class StateSpace(ABC, Generic[S]):
     def __init__(self, model: Model) -> None:
         self.model = model
         self.fairness = Fairness(model)
+        self.has_move_budget = model.semantics.has_move_budget
         # Caches `fairness_class`: (state, step index) → the obligation that the step discharges.
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
         # The indices of the steps that have constraints; only those can be pruned.
@@ -65,7 +65,7 @@ class StateSpace(ABC, Generic[S]):
                     steps.append(index)
             except Exception as error:
                 # A step whose handler raises is already in `enabled`.
-                if not is_handler_failure(self.model, error):
+                if not self.model.semantics.is_failure(error):
                     raise
         return steps
 
@@ -84,10 +84,19 @@ class StateSpace(ABC, Generic[S]):
         results = (self.evaluate(predicate, node) for predicate in prop.predicates)
         return [violation for violation in results if violation is not None]
 
+    def is_idle(self, node: S) -> bool:
+        """Return whether all slots are idle, in a model that has `idle`."""
+        return self.model.quiescent(self.state(node))
+
+    def is_budget_spent(self, node: S) -> bool:
+        """Return whether the environment has used up its budget of moves."""
+        state = self.state(node)
+        return self.model.spent(tuple(state[slot] for slot in self.model.budget))
+
     def is_quiescent(self, node: S) -> bool:
         """Return whether the protocol has nothing to do here; the environment still may."""
         if self.model.declares_quiescence:
-            return self.model.quiescent(self.state(node))
+            return self.is_idle(node)
         # Without the model's own definition: no step of a node may change the state.
         node_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_node_step)
         return all(self.is_self_loop(node, step) for step in node_steps)
@@ -106,13 +115,13 @@ class StateSpace(ABC, Generic[S]):
 
     def is_terminal(self, node: S) -> bool:
         """Return whether no fair step is enabled, so that an execution may end here."""
-        if self.model.declares_quiescence:
-            return self.is_quiescent(node) and is_budget_spent(self.model, self.state(node))
+        if self.has_move_budget:
+            return self.is_quiescent(node) and self.is_budget_spent(node)
         return not any(self.model.steps[step].kind.is_fair for step in self.pending(node))
 
     def may_stay(self, node: S) -> bool:
         """Return whether a finite trace may end here."""
-        if self.model.declares_quiescence:
+        if self.has_move_budget:
             return self.is_terminal(node)
         fair_steps = (s for s in self.pending(node) if self.model.steps[s].kind.is_fair)
         return all(self.may_omit(node, step) for step in fair_steps)
@@ -153,7 +162,7 @@ class ReferenceSpace(StateSpace[State]):
             try:
                 after = fire(self.model, step, node)
             except Exception as error:
-                if not is_handler_failure(self.model, error):
+                if not self.model.semantics.is_failure(error):
                     raise
                 yield index
             else:
@@ -162,7 +171,7 @@ class ReferenceSpace(StateSpace[State]):
 
     def may_omit(self, node: State, step: int) -> bool:
         """Accept traces of release 0.1, which lack self-loops. Inserting those changes no state."""
-        return not self.model.is_scenario and self.is_self_loop(node, step)
+        return not self.has_move_budget and self.is_self_loop(node, step)
 
     def evaluate(self, predicate: Predicate, node: State) -> Violation | None:
         return predicate.check(tuple(node[slot] for slot in predicate.reads))
@@ -246,7 +255,7 @@ def lasso_violations(
                 return (
                     "the cycle has an optional move or fault, which a fair execution need not take"
                 )
-            if not is_budget_spent(space.model, space.state(states[-1])):
+            if not space.is_budget_spent(states[-1]):
                 return "the environment's budget is not spent in the cycle"
             is_violated = any(step.kind.is_fair for step in cycle) or not all(
                 map(space.is_terminal, states[loop:])
@@ -349,8 +358,3 @@ def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
                 visited.add(after)
                 queue.append(after)
     return False
-
-
-def is_budget_spent(model: Model, state: State) -> bool:
-    """Return whether the environment has used up its budget of moves."""
-    return model.spent(tuple(state[slot] for slot in model.budget))

@@ -6,9 +6,8 @@ import traceback
 from pathlib import Path
 
 import roamcheck
-from roamcheck.model.interface import Model
 from roamcheck.nodes.class_node import NO_EXCEPTION as NO_EXCEPTION
-from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
+from roamcheck.nodes.errors import HandlerError, ModelError
 
 PACKAGE_FOLDER = Path(roamcheck.__file__).parent
 PROGRAMS_FOLDER = PACKAGE_FOLDER / "programs"
@@ -19,14 +18,6 @@ INDENT = " " * 8
 
 class UserCodeError(ModelError):
     """A property, bound or move raised. Unlike a broken rule, that corrupts no other step."""
-
-
-def is_handler_failure(model: Model, error: BaseException) -> bool:
-    """Return whether `error`, raised by a step, is a protocol bug and not misuse of roamcheck."""
-    # A network's handlers are wrapped, so that their exceptions arrive as HandlerError.
-    if model.is_scenario:  # a scenario calls the protocol's functions directly
-        return not isinstance(error, RoamcheckError | MemoryError)
-    return isinstance(error, HandlerError)
 
 
 def original(error: BaseException) -> BaseException:

@@ -20,7 +20,7 @@ from dataclasses import dataclass, field, replace
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.violation import Violation
 
-from .failures import NO_EXCEPTION, is_handler_failure, summarize
+from .failures import NO_EXCEPTION, summarize
 from .verdict import LIVENESS_KINDS, Counterexample, Counts, StepFailed
 
 NO_COUNTS = Counts(states=0, transitions=0, depth=0, quiescent=0)
@@ -114,7 +114,7 @@ def publish(model: Model, is_urgent: bool = False) -> None:
 
 def record_failure(model: Model, failed: StepFailed | None) -> None:
     """Keep the path to a step that raised, if that violates `no_exception`."""
-    if failed is not None and is_handler_failure(model, failed.cause):
+    if failed is not None and model.semantics.is_failure(failed.cause):
         record(model, {NO_EXCEPTION: path_to_failure(failed)})
 
 

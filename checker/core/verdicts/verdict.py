@@ -187,7 +187,7 @@ def decide_verdicts(
                 counterexamples[prop.name]
             )
         # A network's property must not simply hold when there was nothing to check it on.
-        if complete and not model.is_scenario:
+        if complete and not model.semantics.declares_premises:
             if not counts.states:
                 return NO_INITIAL_STATE
             if prop.kind in LIVENESS_KINDS and not has_fair_execution:

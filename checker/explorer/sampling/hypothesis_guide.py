@@ -272,7 +272,8 @@ def runs(sampler: Sampler, interrupts: InterruptRelay) -> st.SearchStrategy[Run]
         # For each step, the group whose random weight it shares during this run.
         groups = weight_groups(sampler.model, partial(draw_item, draw))
         group_weights: dict[Hashable, int] = {}
-        if sampler.model.is_scenario:  # stored examples of scenarios draw all weights first
+        # Stored examples of a model that is never rebuilt draw all weights first.
+        if not sampler.model.semantics.runs_handlers:
             # A lone group keeps weight 1, since it competes with no other.
             kinds = dict.fromkeys(groups, 1)
             group_weights = (

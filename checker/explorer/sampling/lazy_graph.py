@@ -16,7 +16,6 @@ from roamcheck.checker.core.engines.memoized.memo_tables import (
     memoize,
 )
 from roamcheck.checker.core.traces.violations import ReferenceSpace, StateSpace
-from roamcheck.checker.core.verdicts.failures import is_handler_failure
 from roamcheck.model.interface import Measure, Model, Predicate, Property, PropertyKind, Slot, State
 from roamcheck.nodes.violation import Violation
 
@@ -66,6 +65,7 @@ class LazyGraph(StateSpace[StateNode]):
         self._memoized: dict[int, MemoizedFunction] = {}  # by id() of the predicate
         # By property index and changed slots: the predicates that read one of those slots.
         self._affected: dict[tuple[int, tuple[Slot, ...]], tuple[Predicate, ...]] = {}
+        self._may_drop = bool(model.constraints) or any(step.needs_effect for step in model.steps)
         self.nodes: dict[Row, StateNode] = {}  # the cache of visited states
 
     def initial(self, index: int = 0) -> StateNode:
@@ -103,7 +103,7 @@ class LazyGraph(StateSpace[StateNode]):
             except Exception as cause:
                 # Only an error in a handler is a finding about the model; others propagate as they
                 # are.
-                if not is_handler_failure(self.model, cause):
+                if not self.model.semantics.is_failure(cause):
                     raise
                 raise HandlerRaised(self.rows.current_step, cause) from cause
             # A row of None marks a step that is pruned by a constraint, a condition on taking it.
@@ -139,15 +139,11 @@ class LazyGraph(StateSpace[StateNode]):
         except HandlerRaised:
             return super().is_self_loop(node, step)
 
-    def is_quiescent(self, node: StateNode) -> bool:
-        return node.quiescent if self.model.declares_quiescence else super().is_quiescent(node)
+    def is_idle(self, node: StateNode) -> bool:
+        return node.quiescent
 
-    def is_terminal(self, node: StateNode) -> bool:
-        return (
-            node.quiescent and node.is_budget_spent
-            if self.model.declares_quiescence
-            else super().is_terminal(node)
-        )
+    def is_budget_spent(self, node: StateNode) -> bool:
+        return node.is_budget_spent
 
     def is_within(self, node: StateNode) -> bool:
         """Return whether the state satisfies the model's state constraint."""
@@ -156,10 +152,10 @@ class LazyGraph(StateSpace[StateNode]):
     def choices(self, node: StateNode) -> list[tuple[int, StateNode]]:
         """Return the transitions that an exhaustive search follows. Raises HandlerRaised.
 
-        Unless the model defines its own quiescent states, as a scenario does, two kinds are
-        dropped: steps that need an effect and have none, and steps that leave the state constraint.
+        Two kinds are dropped: steps that need an effect and have none, and steps that leave the
+        state constraint.
         """
-        if self.model.declares_quiescence:
+        if not self._may_drop:
             return self.successors(node)
         return [
             (s, to)

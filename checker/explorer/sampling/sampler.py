@@ -81,8 +81,7 @@ class Run:
 
     def take(self, step: int, target: StateNode) -> None:
         """Append a step, and evaluate the properties in the new state."""
-        model = self.graph.model
-        if model.is_scenario and not self.graph.fairness.is_internal[step]:
+        if self.graph.has_move_budget and not self.graph.fairness.is_internal[step]:
             self._first_visit.clear()  # a scenario's cycle cannot contain a move
         self.steps.append(step)
         self.nodes.append(target)

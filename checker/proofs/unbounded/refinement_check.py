@@ -30,7 +30,7 @@ from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.interrupts import check_interrupt
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.verdicts.failures import is_handler_failure, summarize
+from roamcheck.checker.core.verdicts.failures import summarize
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.checker.pubsub.config import ScenarioConfig
 from roamcheck.checker.pubsub.solver import Undecided
@@ -360,7 +360,7 @@ class RefinementCheck:
         if exploration.interrupted:
             raise KeyboardInterrupt
         if (failed := exploration.failed) is not None:
-            if not is_handler_failure(model, failed.cause):
+            if not model.semantics.is_failure(failed.cause):
                 raise failed.cause
             problem = f"The last step raises {summarize(failed.cause)}"
             return search.describe((*failed.steps, failed.index), "exception", problem)

@@ -9,12 +9,13 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.pubsub.scenario_files import load_scenario
-from roamcheck.model.compiler.hints import NO_HINTS, ReductionHints
 from roamcheck.model.interface import (
+    NO_HINTS,
     Disabled,
     Footprint,
     Layout,
     Model,
+    ReductionHints,
     Slot,
     SlotSpec,
     State,

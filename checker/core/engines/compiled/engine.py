@@ -61,8 +61,9 @@ def explore(
     options = replace(options, **changes)
     # If quiescence shows only after expansion, `QuiescenceChecker` and the cycle check take over
     # the other properties.
-    safety_model = model if model.declares_quiescence else invariants_only(model)
-    reduce = options.reduce and model.is_scenario and is_reducible(model)
+    derives_quiescence = not model.declares_quiescence
+    safety_model = invariants_only(model) if derives_quiescence else model
+    reduce = options.reduce and model.semantics.declares_independence and is_reducible(model)
 
     def new_search(*, reduce: bool, previous: CompiledSearch | None = None) -> CompiledSearch:
         search = CompiledSearch(
@@ -73,7 +74,7 @@ def explore(
             previous=previous,
             memos=memos,
         )
-        if not model.declares_quiescence:
+        if derives_quiescence:
             search.quiescence = QuiescenceChecker(model)
         if is_awaited(model):
             search.between_batches = ViolationPublisher(search, model)

@@ -86,8 +86,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
         self.milestone: int | None = None
         self.hands_over = False  # whether the search stopped so that another can take over
-        # Whether to look for a liveness violation at the first milestone. Only a network does.
-        self.seeks_early_lasso = first and not self.model.is_scenario
+        # Whether to look for a liveness violation at the first milestone.
+        self.seeks_early_lasso = first and not self.has_move_budget
         self.failed_state: int | None = None  # the state whose expansion raised
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
@@ -268,6 +268,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def is_at_limit(self) -> bool:
         """Return whether a limit ended the search, which a hand-over is not."""
         return super().is_at_limit() and not self.hands_over
+
+    def is_idle(self, state: Row) -> bool:
+        return super().is_idle(self.state(state))
 
     def busy(self, i: int) -> frozenset[int]:
         """Return the variables of state i that have pending work."""

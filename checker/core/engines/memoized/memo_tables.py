@@ -215,7 +215,7 @@ class MemoTables:
 
     def record_busy(self, slot: Slot, value: Value) -> None:
         """Record whether a newly interned value means pending work, which rules out quiescence."""
-        self.is_busy.append(self.model.declares_quiescence and not self.model.idle(slot, value))
+        self.is_busy.append(self.model.is_busy(slot, value))
 
     def is_quiescent(self, row: Row) -> bool:
         """Return whether no variable of the state has pending work."""

@@ -49,8 +49,8 @@ def is_reducible(model: Model) -> bool:
     """
     if model.constraints or any(step.constraints for step in model.steps):
         return False
-    # The reduction does not preserve a network's liveness properties.
-    return model.is_scenario or not any(p.kind in LIVENESS_KINDS for p in model.properties)
+    has_liveness = any(p.kind in LIVENESS_KINDS for p in model.properties)
+    return model.semantics.declares_independence or not has_liveness
 
 
 class ReductionAttempt:

@@ -12,8 +12,8 @@ from roamcheck.checker.core.engines.compiled import engine as compiled
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.search import reference
 from roamcheck.model.compiler.branching import NodeAction
-from roamcheck.model.compiler.hints import NO_HINTS
 from roamcheck.model.effects import step_groups
+from roamcheck.model.interface import NO_HINTS
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import Learned
 

@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
 
+from roamcheck.checker.core.results.recorded import replay_recording, starts_in
 from roamcheck.model import formats
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
@@ -29,12 +30,11 @@ from .core.loading.projects import FILE_TARGET, Project
 from .core.loading.projects import model_errors as model_errors
 from .core.networks import system as networks
 from .core.networks.system import UNNAMED, NetworkSystem
-from .core.results.replay import replay_recording, starts_in
 from .core.storage.files import FileError, exists, read_text
 from .core.storage.manifests import read_manifest
 from .core.support.options import require_integer, require_known
 from .core.system.system import System
-from .core.traces import network_format
+from .core.traces import network_reader
 from .core.traces.folder import read_header
 from .core.traces.recording import Recording
 from .core.traces.trace import Trace
@@ -282,7 +282,7 @@ def load_recording(
         scenario = trace_format.loads(text, path)
         config = config_for_trace(path, scenario.header, target, protocol)
         return system_for_scenario_trace(path, config, target), scenario
-    recording = network_format.loads(text, path)
+    recording = network_reader.loads(text, path)
     if not isinstance(target, NetworkSystem) and not is_python(target):
         raise UsageError(
             f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
@@ -432,7 +432,7 @@ def system_for_network_trace(
 def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     trace = replay_recording(system, recording)
-    if isinstance(recording, network_format.NetworkRecording):
+    if isinstance(recording, network_reader.NetworkRecording):
         if is_edited(system, recording):
             warning = "the model has changed since this trace was recorded, but it still replays"
             return replace(trace, warnings=(*trace.warnings, warning))
@@ -441,7 +441,7 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     return trace
 
 
-def is_edited(system: System, recording: network_format.NetworkRecording) -> bool:
+def is_edited(system: System, recording: network_reader.NetworkRecording) -> bool:
     """Return whether the model is known to have changed since the trace was recorded."""
     recorded = recording.inputs.get("model_digest")
     current = system.digest()
@@ -453,7 +453,7 @@ def is_edited(system: System, recording: network_format.NetworkRecording) -> boo
 
 def protocol_change(system: System, recording: Recording) -> str | None:
     """Return how the algorithms differ from those that recorded a scenario's trace, if they do."""
-    if isinstance(recording, network_format.NetworkRecording):
+    if isinstance(recording, network_reader.NetworkRecording):
         return None
     from .pubsub.system import ScenarioSystem
     from .pubsub.trace_format import ScenarioRecording

@@ -29,7 +29,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.values.forms import Form, UnsupportedState
 from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.sets import CHOICE_SETS
-from roamcheck.nodes.values.snapshot import node_class
 from roamcheck.nodes.values.thawing import thaw
 
 from .compiler.text import stable_repr
@@ -172,11 +171,6 @@ def linearizable(each_history: History) -> bool | str:
     """the history is linearizable"""
     # The parameter is not called `history`: that would select only the node of this name.
     return True if each_history.failure is None else str(each_history.failure)
-
-
-def is_history(node: Any) -> bool:
-    """Return whether a frozen node or a snapshot is a `History`."""
-    return issubclass(node_class(node), History)
 
 
 class Possibility(NamedTuple):

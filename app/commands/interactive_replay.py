@@ -7,14 +7,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
+from roamcheck.checker.core.results.rebuilt import path_in, position_in
 from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
     enabled_steps,
     execute_step,
     next_tick,
-    path_in,
-    position_in,
     why_disabled,
 )
 from roamcheck.checker.core.system.system import System

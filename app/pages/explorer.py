@@ -22,13 +22,11 @@ from urllib.parse import urlencode
 
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.results.assembly import failure_of
+from roamcheck.checker.core.results.rebuilt import indices_in, path_in, position_in
 from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
     execute_step,
-    indices_in,
-    path_in,
-    position_in,
     why_disabled,
     with_violation,
 )

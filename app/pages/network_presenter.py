@@ -15,6 +15,7 @@ from roamcheck.checker.core.presenter.fault_text import (
 )
 from roamcheck.checker.core.presenter.presenter import is_program_timeout
 from roamcheck.checker.core.traces import fates
+from roamcheck.checker.core.traces.call_tables import note_changes
 from roamcheck.checker.core.traces.connection_names import (
     connection_calls,
     dialled_ends,
@@ -22,14 +23,14 @@ from roamcheck.checker.core.traces.connection_names import (
     served_request,
 )
 from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.core.traces.histories import history_slots, note_changes
+from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import user_frames
 from roamcheck.checker.core.wording.changes import OVERLAP, PAUSE, SlotChange, diff_values
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.readable import readable
-from roamcheck.model.history import is_history
+from roamcheck.model.compiler.network_layout import is_history
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.segments import Segment

@@ -10,7 +10,8 @@ from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 import bottle
 
 from roamcheck.checker.core.loading.watchdog import CallTimeout
-from roamcheck.checker.core.results.replay import Execution, path_in
+from roamcheck.checker.core.results.rebuilt import path_in
+from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.nodes.errors import RoamcheckError

@@ -13,7 +13,7 @@ from roamcheck.checker import loader
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.html import escape
 from roamcheck.checker.core.support.text import plural
-from roamcheck.checker.core.traces import network_format
+from roamcheck.checker.core.traces import network_reader
 from roamcheck.checker.pubsub import trace_format
 from roamcheck.checker.pubsub.coverage.instrumentation import source, tags
 from roamcheck.checker.pubsub.coverage.line_tags import (
@@ -168,7 +168,7 @@ def chart(view: TraceView) -> str:
 
 def recorded_steps(cause: Row, text: str) -> str:
     """Return the steps as the trace file states them, which needs no model."""
-    loads = network_format.loads if "network" in cause else trace_format.loads
+    loads = network_reader.loads if "network" in cause else trace_format.loads
     try:
         recording = loads(text, "the trace")
     except RoamcheckError:

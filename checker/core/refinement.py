@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import combinations, combinations_with_replacement, product
 from math import gcd
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from roamcheck.model.compiler.faults.ticks import (
     FEW_TICKS,
@@ -32,12 +32,14 @@ from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
 from .support.options import EngineOptions
 from .system.system import ModelBuilder
-from .traces.timing import Conflict, Duration
 from .traces.widened import ImpossibleTiming
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import UserCodeError
 from .verdicts.findings import Finding
 from .verdicts.verdict import Holds, Mistimed, Progress
+
+if TYPE_CHECKING:
+    from .traces.timing import Conflict, Duration
 
 # A widened search may be cut short for a finer scale once it has this many states. A smaller one
 # runs to its end, which decides the other properties.

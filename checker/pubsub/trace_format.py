@@ -16,13 +16,9 @@ from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage.jsonlines import content_lines, encode_line, without_comments
-from roamcheck.checker.core.traces.recording import (
-    RecordedHeader,
-    RecordedStep,
-    Recording,
-    is_same_violation,
-)
+from roamcheck.checker.core.traces.recording import RecordedHeader, RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.core.traces.violations import is_same_violation
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model import formats
 from roamcheck.model.encoding import DIGEST, InvalidMessage, digest, message_from_data, to_data

@@ -49,7 +49,6 @@ from .moves import action_steps, apply_move, move_accesses, move_label, move_out
 from .network_layout import NetworkLayout
 from .start_orders import StartOrders
 from .steps import Act, SlotValues, StepFactory
-from .timers import UntimedTimeouts, timed_timeouts
 
 
 class NetworkCompiler(NetworkLayout):
@@ -157,6 +156,8 @@ class NetworkCompiler(NetworkLayout):
         With a `latency`, durations decide when they fire. Otherwise a timer that is named after a
         peer waits for the messages in flight between the two, except `net.early_timeouts` times.
         """
+        from .timers import UntimedTimeouts, timed_timeouts
+
         if self.net.latency is not None:
             yield from timed_timeouts(self.factory, node)
             return

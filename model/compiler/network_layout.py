@@ -7,6 +7,7 @@ those.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from enum import Flag, auto
@@ -15,7 +16,6 @@ from inspect import signature
 from itertools import combinations, permutations
 from typing import Any, TypeVar
 
-from roamcheck.model.history import Return
 from roamcheck.model.interface import SlotSpec, Value, extend
 from roamcheck.model.network import (
     ALL,
@@ -81,6 +81,8 @@ MONITOR_EVENTS = {"sent", "arrived", "noted"}
 DIAL_EVENTS = ("opened", "open_failed", "link_up")
 WAITING_RECONNECT = "waiting reconnect"  # a pseudo event in `events_seen`
 NOTED_RETURN = "noted return"  # another: a `History` has had a result to check
+# Most models do not import it, and then none of their values is of one of its classes.
+HISTORY_MODULE = "roamcheck.model.history"
 
 
 class Pairing(Flag):
@@ -391,7 +393,7 @@ class NetworkLayout(NodeLayout):
             return outcomes
         if len(self.reactions) >= MAX_REACTIONS:
             self.reactions.clear()
-        if event == "noted" and isinstance(unpack(arguments[0]), Return):
+        if event == "noted" and is_return(unpack(arguments[0])):
             self.events_seen.add((node_name, NOTED_RETURN))
         react = partial(
             state.react,
@@ -694,3 +696,13 @@ def adjacency(nodes: Collection[str], links: Iterable[Channel]) -> dict[str, tup
     """Return each node's neighbours, including the node itself, in the order of `nodes`."""
     channels = both_directions(links)
     return {u: tuple(v for v in nodes if u == v or (u, v) in channels) for u in nodes}
+
+
+def is_history(node: object) -> bool:
+    """Return whether a frozen node or a snapshot is a `History`."""
+    return issubclass(node_class(node), getattr(sys.modules.get(HISTORY_MODULE), "History", ()))
+
+
+def is_return(note: object) -> bool:
+    """Return whether a note is a `Return`."""
+    return isinstance(note, getattr(sys.modules.get(HISTORY_MODULE), "Return", ()))

@@ -15,7 +15,6 @@ from itertools import product
 from operator import is_
 from typing import Any
 
-from roamcheck.model.history import is_history
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
 from roamcheck.nodes.analysis.field_reads import node_reads
@@ -32,7 +31,7 @@ from .bounds import OUTSIDE_CONSTRAINT
 from .channels import payload
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
-from .network_layout import Pairing
+from .network_layout import Pairing, is_history
 from .node_copies import NodeIdentity, Show
 from .projections import PropertyReads
 from .text import stable_str

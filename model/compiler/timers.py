@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import cache
 
+from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
@@ -18,12 +19,6 @@ from .network_layout import NetworkLayout
 from .steps import Cost, SlotValues, StepFactory
 
 TIMER_CACHE_SIZE = 1_000  # states of one node
-
-
-class FlippedName(str):
-    """A timer's name as the other of its two fairness keys; see `faults/timer_resets.py`."""
-
-    __slots__ = ()
 
 
 def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:

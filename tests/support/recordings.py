@@ -1,6 +1,6 @@
 """Replay a scenario's trace that is not in a file."""
 
-from roamcheck.checker.core.results.replay import replay_recording
+from roamcheck.checker.core.results.recorded import replay_recording
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.trace_format import ScenarioRecording

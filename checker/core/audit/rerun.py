@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from roamcheck.checker.core.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.core.live.executor import Unrepeatable
-from roamcheck.checker.core.results.replay import path_in
+from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.model.interface import Disabled, Model, State, fire

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from math import inf
 from time import monotonic, process_time
+from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
@@ -16,7 +17,6 @@ from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.core.support.text import escape_controls, wrap_words
 from roamcheck.checker.core.system.system import ModelBuilder
-from roamcheck.checker.core.traces.timing import Conflict
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, limit_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
@@ -25,6 +25,9 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RoamcheckError
 
 from .deadline import Deadline, OutOfTime
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.traces.timing import Conflict
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10

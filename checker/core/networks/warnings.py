@@ -14,14 +14,13 @@ from roamcheck.checker.core.verdicts.unreached import Caveat, CaveatForGoals, Dr
 from roamcheck.checker.core.verdicts.verdict import Exploration, Holds, path_of
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT
+from roamcheck.model.compiler.network_layout import NOTED_RETURN, WAITING_RECONNECT, is_history
 from roamcheck.model.compiler.properties import (
     misplaced_step_properties,
     partially_applied_properties,
     unseen_inputs,
 )
 from roamcheck.model.compiler.validation import combination_errors
-from roamcheck.model.history import is_history
 from roamcheck.model.interface import Model, StepKind
 from roamcheck.model.network import Network
 from roamcheck.nodes.guards.trial import Doubt

@@ -23,6 +23,7 @@ from roamcheck.checker.core.traces.fates import (
     RETURNED,
 )
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
+from roamcheck.checker.core.traces.tracking import send_records
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.checker.core.wording.published import message_kind
@@ -97,7 +98,7 @@ def step_records(trace: Trace) -> list[dict[str, Any]]:
             "changes": [
                 {"slot": change.slot, "what": change.description} for change in step.changes
             ],
-            "sends": fates.send_records(messages, step.number),
+            "sends": send_records(messages, step.number),
             **({} if (end := step_end(step)) is None else name_record(step, end)),
             **({} if step.time is None else {"time": step.time}),
             **({"seconds": str(step.elapsed)} if step.real_states and is_tick(step.step) else {}),

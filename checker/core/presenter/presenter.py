@@ -11,7 +11,7 @@ from typing import Any
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.histories import history_slots, note_changes
+from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, has_programs
 from roamcheck.checker.core.verdicts.failures import INDENT, summarize
@@ -27,8 +27,8 @@ from roamcheck.checker.core.wording.readable import fold, node_attributes, reada
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
 from roamcheck.model.compiler.channels import End, Ended, Opening, payload
 from roamcheck.model.compiler.execution import Event
+from roamcheck.model.compiler.faults.timer_resets import FlippedName
 from roamcheck.model.compiler.layout import LANE
-from roamcheck.model.compiler.timers import FlippedName
 from roamcheck.model.compiler.validation import BUDGETS
 from roamcheck.model.interface import Model, State, Step, Value, extend, step_input
 from roamcheck.model.network import Network
@@ -276,6 +276,8 @@ class NodePresenter(Presenter):
             # Channels over tcp are left to `message_changes`, which names their connections.
             is_connection = links.channels.get(slot) in links.live.values()
             if spec.name in histories:
+                from roamcheck.checker.core.traces.call_tables import note_changes
+
                 of_nodes += note_changes(spec.name, step, slot)
             elif isinstance(step.before[slot], NodeState):
                 of_nodes += self.slot_changes(step, slot, is_channel=False)
@@ -372,9 +374,11 @@ class NodePresenter(Presenter):
         return stray_reply_notes(trace) if LinkSlots.of(trace.model).live else []
 
     def messages(self, trace: Trace) -> list[fates.TrackedMessage]:
+        from roamcheck.checker.core.traces.tracking import sender_handles_returns, track_messages
+
         initial = trace.vectors[0]
-        is_returnable = fates.sender_handles_returns(self.nodes(trace.model, initial))
-        messages = fates.track_messages(trace.model, initial, trace.steps, is_returnable)
+        is_returnable = sender_handles_returns(self.nodes(trace.model, initial))
+        messages = track_messages(trace.model, initial, trace.steps, is_returnable)
         for message in messages:
             message.description = self.description(message.payload)
         return messages

@@ -9,7 +9,6 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Self, TypeAlias
 
-from roamcheck.checker.core.support.html import html_details, html_table
 from roamcheck.checker.core.support.text import format_table, text_width, wrap_lines
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
@@ -497,6 +496,8 @@ class Result:
         return "\n".join([*wrap_lines(self.heading()), *table, *wrap_lines(notes)])
 
     def _repr_html_(self) -> str:
+        from roamcheck.checker.core.support.html import html_details, html_table
+
         footer = [*self.footer(), *self.warnings]
         return html_table(self.heading(), COLUMNS, self.rows(), footer) + "".join(
             html_details(f"{name}: {self[name].caption()}", trace._repr_html_())

@@ -13,18 +13,13 @@ from roamcheck.model.interface import Model, State, Step, step_input
 from roamcheck.nodes.sends import Close, Open
 
 from .links import LinkSlots
+from .network_format import lane_count
 from .recording import RecordedStep
 from .trace import TraceStep
 
 REQUESTS = "(links of "  # how the label of a node's queue of link requests begins
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
 MAX_ORDERS = 1_000
-
-
-def lane_count(model: Model) -> int:
-    """Return for how many live connections between two nodes the model's states have room."""
-    slots = LinkSlots.of(model)
-    return max(len(slots.lanes), 2 if slots.ends else 1)
 
 
 def slots_beyond(model: Model, lanes: int) -> frozenset[int]:

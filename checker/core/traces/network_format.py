@@ -14,109 +14,26 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field, is_dataclass, replace
+from dataclasses import is_dataclass
 from enum import Enum
 from hashlib import sha256
-from pathlib import Path
-from types import NoneType
 from typing import Any
 
 from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
-from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.storage.manifests import reject_newer
-from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1
 from roamcheck.model.interface import Model, State
-from roamcheck.nodes.values.identity import SCALARS, canonical, former_canonical
+from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.values.snapshot import Digested
 from roamcheck.nodes.violation import Violation
 
-from .network_corrections import former_states, had_label, lane_count, slots_beyond
-from .recording import RecordedHeader, RecordedStep, Recording
-from .trace import Trace, TraceStep
+from .links import LinkSlots
+from .trace import Trace
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
-MAX_LANES = 1_024  # each is a slot per channel, so a damaged file could exhaust the memory
-MAX_TICKS = 1_000_000  # before one step; more than any search takes
 VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})
-TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures")
-# The header's keys and their types. Those that may be null may also be absent.
-HEADER_TYPES: dict[str, tuple[type, ...]] = {
-    **dict.fromkeys(("network", "property", "digest"), (str,)),
-    **dict.fromkeys(("set", "breach"), (dict,)),
-    **dict.fromkeys(("length", "initial"), (int,)),
-    **dict.fromkeys(("loop", "seed", "lanes"), (int, NoneType)),
-    **dict.fromkeys(("tick_microseconds", "horizon_ticks"), (int, NoneType)),
-    **dict.fromkeys(("world", "file", "engine", "model_digest", "python"), (str, NoneType)),
-    **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
-    "losses": (int, str, NoneType),
-    "clocks": (dict, NoneType),
-}
-
-
-@dataclass(frozen=True)
-class NetworkRecording(Recording):
-    inputs: Mapping[str, Any]  # the whole header, which says how to load the network
-    omitted: frozenset[int] = frozenset()  # the model's slots that the recorded states lack
-    accepts_portable: bool = False  # whether to compare portable digests even on the same Python
-    text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
-
-    @property
-    def is_followed_portably(self) -> bool:
-        may_differ = self.accepts_portable or self.inputs.get("python") != PYTHON
-        return may_differ and bool(self.inputs.get("portable_digests"))
-
-    def for_model(self, model: Model) -> NetworkRecording:
-        # A replay can need room for more tcp connections than the search that wrote the file.
-        return replace(self, omitted=slots_beyond(model, self.inputs.get("lanes") or 1))
-
-    def digest(self, state: State) -> str:
-        return state_digest(state)
-
-    def has_state(self, number: int, state: State) -> bool:
-        """Return whether `state` matches the digest after `number` steps, in any release's form.
-
-        A newer file also has `exact_digests`, which distinguish types; both digests must then
-        match. An older file may have hashed a text that was cached by equality.
-        """
-        state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
-        if self.is_followed_portably:
-            portable = self.inputs["portable_digests"]
-            return number < len(portable) and portable[number] == portable_digest(state)
-        exact = self.inputs.get("exact_digests") or ()
-        if number < len(exact) and "python" not in self.inputs:  # written by release 0.2
-            return former_digests(state) == (exact[number], self.stored_digest(number))
-        if number < len(exact):
-            return exact[number] == exact_digest(state) and super().has_state(number, state)
-        as_stored = short_hash(self.text_by_equality(without_origin(state)).encode())
-        return as_stored == self.stored_digest(number) or super().has_state(number, state)
-
-    def correction(self, step: TraceStep) -> str | None:
-        """Describe the later bug fix, if any, that makes an old trace differ at this step."""
-        return next(
-            (reason for old, reason in former_states(step) if self.has_state(step.number, old)),
-            None,
-        )
-
-    def steps_with_legacy_label(self, model: Model, recorded: RecordedStep) -> list[int]:
-        return [index for index, step in enumerate(model.steps) if had_label(step, recorded)]
-
-    def text_by_equality(self, value: Any) -> str:
-        """Return the text that earlier releases hashed for a value, so that their traces replay.
-
-        They cached it by equality, so `(False,)` seen after `(0,)` got the text of `(0,)`.
-        """
-        # The flag keeps a plain int or str apart from equal values of other types, such as True.
-        key = type(value) in (int, str), value
-        try:
-            if key not in self.text_cache:
-                self.text_cache[key] = digest_text(value, self.text_by_equality)
-        except TypeError:  # not hashable
-            return digest_text(value)
-        return self.text_cache[key]
 
 
 def short_hash(data: bytes) -> str:
@@ -131,26 +48,6 @@ def state_digest(state: State) -> str:
 def exact_digest(state: State) -> str:
     """Return a digest of the state's types and structure."""
     return short_hash(canonical(without_origin(state)))
-
-
-def former_digests(state: State) -> tuple[str, str]:
-    """Return `exact_digest` and `state_digest` as release 0.2 computed them.
-
-    It missed some state, such as a datetime's fold, and that an array is read-only.
-    """
-    state = without_origin(state)
-    encoding = former_canonical(state)
-
-    def text(value: Any) -> str:
-        nonlocal encoding
-        if not isinstance(value, Digested):
-            return digest_text(value, text)
-        former = value.former_digest()
-        encoding = encoding.replace(value.digest.encode(), former.encode())
-        return former
-
-    stored = short_hash(text(state).encode())
-    return short_hash(encoding), stored
 
 
 def portable_digest(state: State) -> str:
@@ -216,87 +113,7 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
     return "".join(jsonlines.encode_line(line) + "\n" for line in [header, *steps])
 
 
-def loads(text: str, where: str) -> NetworkRecording:
-    """Parse the text of the file `where`. Raises FileError."""
-    (location, first), *rest = [(f"{where}:{n}", line) for n, line in jsonlines.content_lines(text)]
-    data = parse_object(location, first)
-    reject_newer(Path(where), data.get("format"), data.get("version"))
-    header = parse_header(location, data)
-    steps = tuple(parse_step(*line, number) for number, line in enumerate(rest, 1))
-    if len(steps) != header.length:
-        problem = "is truncated" if len(steps) < header.length else "has extra lines"
-        raise FileError(
-            f"{where}: the trace {problem}: expected {header.length} steps, found {len(steps)};"
-            " restore the file, or record the run again"
-        )
-    return NetworkRecording(header, steps, data)
-
-
-def parse_object(location: str, line: str) -> dict[str, Any]:
-    if (data := jsonlines.parse_object(line)) is None:
-        raise FileError(f"{location}: expected one whole JSON object on this line")
-    return jsonlines.without_comments(data)
-
-
-def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
-    """Validate the header line's `data`; `location` names the line in errors. Raises FileError.
-
-    "breach" is the violation, "set" the model's parameters, and "loop" the number of steps before
-    the cycle.
-    """
-
-    def require(key: str, is_valid: bool) -> None:
-        if not is_valid:
-            actual = json.dumps(data.get(key))[:60]
-            raise FileError(f"{location}: {key} = {actual} is not valid in the format {marker}")
-
-    marker = NETWORK_TRACE if data.get("format") == NETWORK_TRACE else NETWORK_TRACE_1
-    require("format", data.get("format") == marker)
-    for key, types in HEADER_TYPES.items():
-        require(key, type(data.get(key)) in types)
-    conjunct, values = data["breach"].get("conjunct"), data["breach"].get("values")
-    require("breach", isinstance(conjunct, str) and isinstance(values, dict))
-    require("set", all(isinstance(value, str) for value in data["set"].values()))
-    for key in TEXT_LISTS:
-        require(key, all(isinstance(item, str) for item in data.get(key) or ()))
-    require("clocks", all(type(limit) is int for limit in (data.get("clocks") or {}).values()))
-    require("lanes", data.get("lanes") is None or 1 <= data["lanes"] <= MAX_LANES)
-    for key in ("tick_microseconds", "horizon_ticks"):
-        require(key, data.get(key) is None or data[key] > 0)
-    if data.get("horizon_ticks") is not None:
-        require("tick_microseconds", data.get("tick_microseconds") is not None)
-    elif marker == NETWORK_TRACE:  # a widened trace that has lost its horizon
-        require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
-    require("initial", data["initial"] >= 0)
-    require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
-    violation = Violation(conjunct, tuple(values.items()))
-    # Release 0.1 stored a simulation that was cut off as a violation; it is a plain execution.
-    has_violation = bool(data["property"]) and violation != NOT_QUIESCENT
-    return RecordedHeader(
-        property=data["property"] if has_violation else None,
-        violation=violation if has_violation else None,
-        loop=data.get("loop"),
-        length=data["length"],
-        engine=data.get("engine") or "an earlier release",
-        seed=data.get("seed"),
-        initial=data["initial"],
-        digest=data["digest"],
-    )
-
-
-def parse_step(location: str, line: str, number: int) -> RecordedStep:
-    data = parse_object(location, line)
-    ticks = data.pop("ticks", 0)
-    if type(ticks) is not int or not 0 <= ticks <= MAX_TICKS:
-        raise FileError(f'{location}: "ticks" must be a whole number from 0 to {MAX_TICKS:,}')
-    if not {"do", "digest"} <= data.keys() or not all(isinstance(v, str) for v in data.values()):
-        raise FileError(f'{location}: expected a step with "do", "digest" and only string values')
-    action, digest = data.pop("do"), data.pop("digest")
-    return RecordedStep(
-        number=number,
-        kind=action,
-        arguments=tuple(data.items()),
-        message=None,
-        digest=digest,
-        ticks=ticks,
-    )
+def lane_count(model: Model) -> int:
+    """Return for how many live connections between two nodes the model's states have room."""
+    slots = LinkSlots.of(model)
+    return max(len(slots.lanes), 2 if slots.ends else 1)

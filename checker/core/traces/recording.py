@@ -12,13 +12,6 @@ from roamcheck.nodes.violation import Violation
 from .trace import TraceStep
 
 
-def is_same_violation(first: Violation | None, second: Violation | None) -> bool:
-    """Compare two violations regardless of the order of their values, which JSON does not keep."""
-    if first is None or second is None:
-        return first is second
-    return first.conjunct == second.conjunct and dict(first.values) == dict(second.values)
-
-
 @dataclass(frozen=True, slots=True)
 class RecordedStep:
     number: int  # from 1

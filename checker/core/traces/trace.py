@@ -17,7 +17,6 @@ from textwrap import wrap
 from typing import Any, Protocol
 
 from roamcheck.checker.core.storage.files import write_text
-from roamcheck.checker.core.support.html import html_table
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
 from roamcheck.checker.core.wording.changes import SlotChange, display_value, is_program
@@ -36,10 +35,9 @@ from roamcheck.nodes.values.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
 from .connection_names import UNNAMED, ConnectionNames
-from .countdowns import Countdowns
 from .elapsed import format_seconds, is_tick, tick_seconds
 from .fates import TrackedMessage
-from .histories import call_table, history_slots, without_histories
+from .histories import history_slots, without_histories
 from .links import LinkSlots
 from .violations import culprits
 
@@ -349,6 +347,8 @@ class Trace:
         """As `vectors`. In a widened model, their countdowns are in real time."""
         initial = self.model.initial_states[self.initial_index]
         if self.is_widened:
+            from .countdowns import Countdowns
+
             initial = Countdowns(self.model, initial).remaining([0], 0, 0)
         return [initial, *(step.displayed_states[1] for step in self.steps)]
 
@@ -455,6 +455,10 @@ class Trace:
         states = self.vectors
         named = dict(self.violation.values) if self.violation else {}
         slots = [s for name, s in history_slots(self.model).items() if name in named]
+        if not slots:
+            return []
+        from .call_tables import call_table
+
         return [line for slot in slots for line in call_table(slot, states, self.steps)]
 
     @builtins.property
@@ -497,6 +501,8 @@ class Trace:
         return self.system.presenter.explain(self)
 
     def _repr_html_(self) -> str:
+        from roamcheck.checker.core.support.html import html_table
+
         rows = [
             (s.label, str(s), "\n".join(map(str, s.displayed_changes))) for s in self.merged_steps
         ]

@@ -358,3 +358,10 @@ def is_recurrent(model: Model, prop: Property, states: Sequence[State]) -> bool:
                 visited.add(after)
                 queue.append(after)
     return False
+
+
+def is_same_violation(first: Violation | None, second: Violation | None) -> bool:
+    """Compare two violations regardless of the order of their values, which JSON does not keep."""
+    if first is None or second is None:
+        return first is second
+    return first.conjunct == second.conjunct and dict(first.values) == dict(second.values)

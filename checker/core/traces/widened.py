@@ -7,13 +7,16 @@ the search. So they are folded into the step that follows them, and the times co
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.nodes.errors import ReplayMismatch
 
 from .elapsed import is_tick
-from .timing import Conflict, solve
 from .trace import Trace, TraceStep
+
+if TYPE_CHECKING:
+    from .timing import Conflict
 
 
 class ImpossibleTiming(ReplayMismatch):
@@ -32,6 +35,8 @@ def in_real_time(trace: Trace) -> Trace:
     """
     if not trace.is_widened:
         return trace
+    from .timing import Conflict, solve
+
     trace = trace.unfolded
     timing = solve(trace.model, trace.steps, trace.loop_start)
     if isinstance(timing, Conflict):

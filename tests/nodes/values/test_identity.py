@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 
 import roamcheck
 from roamcheck import ALL, Change, Network, Note, Tell
-from roamcheck.checker.core.traces import network_format
+from roamcheck.checker.core.traces import network_format, network_reader
 from roamcheck.checker.spark.codec import ValueCodec
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.values.identity import canonical, clear_cache, former_canonical, identity
@@ -314,7 +314,7 @@ def test_trace_digests_distinguish_value_types_and_legacy_traces_still_replay(tm
 
     # Earlier releases wrote the first of two equal values for both.
     header["digest"] = network_format.state_digest(((0,), (0,)))
-    recording = network_format.loads("\n".join(map(json.dumps, [header, *steps])), "old")
+    recording = network_reader.loads("\n".join(map(json.dumps, [header, *steps])), "old")
     assert recording.has_state(0, ((0,), (False,)))
 
 

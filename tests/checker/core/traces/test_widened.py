@@ -10,7 +10,8 @@ from roamcheck.app.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export
-from roamcheck.checker.core.results.replay import Execution, build_trace, has_real_times, path_in
+from roamcheck.checker.core.results.rebuilt import path_in
+from roamcheck.checker.core.results.replay import Execution, build_trace, has_real_times
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
 from roamcheck.checker.core.verdicts.verdict import Counterexample

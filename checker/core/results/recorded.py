@@ -1,0 +1,232 @@
+"""Replay a trace file: find each recorded step in the model, and compare every state's digest."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from roamcheck.checker.core.system.system import System
+from roamcheck.checker.core.traces.recording import RecordedStep, Recording
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, with_times
+from roamcheck.checker.core.traces.violations import is_recurrent
+from roamcheck.checker.core.traces.widened import in_real_time
+from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.model.interface import Disabled, Model, State
+from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.values.identity import identity
+
+from .replay import (
+    enabled_steps,
+    execute_step,
+    next_tick,
+    no_violation_error,
+    why_disabled,
+    with_violation,
+)
+
+MAX_STEPS_LISTED = 8
+
+
+def replay_recording(system: System, recording: Recording) -> Trace:
+    """Execute a trace file, compare every state digest, and re-evaluate the property.
+
+    Raises ReplayMismatch.
+    """
+    builder = system.builder()
+    return builder.with_model(lambda model: replay_in(builder.system, recording, model))
+
+
+def starts_in(recording: Recording, model: Model) -> bool:
+    """Return whether the model has the recorded initial state."""
+    header = recording.header
+    states = model.initial_states
+    return header.initial < len(states) and recording.for_model(model).has_state(
+        0, states[header.initial]
+    )
+
+
+def replay_in(system: System, recording: Recording, model: Model) -> Trace:
+    """Replay a trace file on `model` and confirm its violation, if any. Raises ReplayMismatch."""
+    recording = recording.for_model(model)
+    try:
+        return replay_as_labelled(system, recording, model)
+    except ReplayMismatch:
+        if recording.is_followed_portably and starts_in(recording, model):
+            for relabelled in relabellings(system.presenter, model, recording):
+                with suppress(ReplayMismatch):
+                    return replay_as_labelled(system, relabelled, model)
+        raise
+
+
+def relabellings(presenter: Presenter, model: Model, recording: Recording) -> Iterator[Recording]:
+    """Yield the recording with the labels of each path that has its actions and states.
+
+    A handler's outcomes and the messages of an unordered channel are numbered by exact digests, so
+    another version of Python numbers them differently. Its digests are coarse, so several steps may
+    match, and only a later one shows which was meant. Hence this is a depth-first search.
+    """
+    header = recording.header
+    start = model.initial_states[header.initial]
+    # Each entry has the steps so far, the state after them, and the state where the cycle began.
+    stack: list[tuple[tuple[RecordedStep, ...], State, State | None]] = [((), start, None)]
+    seen = set()
+    while stack:
+        steps, state, cycle_start = stack.pop()
+        if len(steps) == header.length:
+            yield replace(recording, steps=steps)
+            continue
+        if (key := (len(steps), identity(state), identity(cycle_start))) in seen:
+            continue
+        seen.add(key)
+        if len(steps) == header.loop:
+            cycle_start = state
+        recorded = recording.steps[len(steps)]
+        ticks = execute_ticks(presenter, model, recorded, state)
+        if isinstance(ticks, Disabled):
+            continue
+        state = ticks[-1].after if ticks else state
+        matches = []
+        for index, step in enumerate(model.steps):
+            if step.action == recorded.kind:
+                executed = execute_step(presenter, model, recorded.number, index, state)
+                if isinstance(executed, TraceStep) and recording.has_state(
+                    recorded.number, executed.after
+                ):
+                    matches.append(executed)
+        # The step that is most like the recorded one goes on top of the stack.
+        matches.sort(key=lambda match: len({*match.step.arguments} & {*recorded.arguments}))
+        for match in matches:
+            relabelled = replace(recorded, arguments=match.step.arguments)
+            stack.append(((*steps, relabelled), match.after, cycle_start))
+
+
+def replay_as_labelled(system: System, recording: Recording, model: Model) -> Trace:
+    header = recording.header
+    if not starts_in(recording, model):
+        raise ReplayMismatch(
+            "no step replays: the initial state differs from the recorded one; the model or the"
+            " header has changed; --steps-only (steps_only=True) runs the same schedule against"
+            " changed code"
+        )
+    # `replay_steps` adds a warning here if a later bug fix has changed a recorded step.
+    corrections: list[str] = []
+    try:
+        steps = replay_steps(system.presenter, model, recording, corrections)
+        # A correction may drop steps, so the rest and the start of the cycle are renumbered.
+        loop = header.loop and sum(len(s.ticks) + 1 for s in steps if s.number <= header.loop)
+        steps = tuple(
+            replace(step, number=number) for number, step in enumerate(with_times(steps), 1)
+        )
+        trace = Trace(system, model, header.initial, steps, engine=header.engine, seed=header.seed)
+        if header.property is None:
+            trace = in_real_time(trace)
+        else:
+            trace = with_violation(trace, header.property, loop, header.violation)
+            if not recording.has_violation(trace.violation):
+                actual = trace.violation and display_violation(trace.violation)
+                raise no_violation_error(trace, f"they show another violation: {actual}")
+            for prop in model.properties:
+                if prop.name == header.property and not is_recurrent(
+                    model, prop, trace.unfolded.vectors
+                ):
+                    raise no_violation_error(trace, "the last state is not on a cycle")
+    except ReplayMismatch as error:
+        raise ReplayMismatch("; ".join([str(error), *corrections]), error.executed) from None
+    return replace(trace, warnings=tuple(corrections))
+
+
+def replay_steps(
+    presenter: Presenter, model: Model, recording: Recording, corrections: list[str]
+) -> tuple[TraceStep, ...]:
+    """Execute the recorded steps and compare each state with its digest. Raises ReplayMismatch.
+
+    If a bug fix made since the recording explains a difference, a warning is added to
+    `corrections`, and from there on only steps and messages are compared.
+    """
+    header = recording.header
+    indices = {(s.action, frozenset(s.arguments)): i for i, s in enumerate(model.steps)}
+    state = model.initial_states[header.initial]
+    steps = []
+    for recorded in recording.steps:
+        ticks = execute_ticks(presenter, model, recorded, state)
+        if isinstance(ticks, Disabled):
+            reason = f"time cannot pass before {recorded}; unmet guard: {ticks.guard}"
+            raise step_mismatch(model, state, recorded.number, reason)
+        state = ticks[-1].after if ticks else state
+        mismatch = partial(step_mismatch, model, state, recorded.number)
+        index = indices.get((recorded.kind, frozenset(recorded.arguments)))
+        if index is None:
+            index = next(iter(recording.steps_with_legacy_label(model, recorded)), None)
+        if index is None:
+            raise mismatch(f"the model has no step {recorded}")
+        step = execute_step(presenter, model, recorded.number, index, state)
+        if not is_recorded(recording, step):  # an old label may stand for several steps
+            others = [
+                execute_step(presenter, model, recorded.number, other, state)
+                for other in recording.steps_with_legacy_label(model, recorded)
+            ]
+            possible = [other for other in (step, *others) if isinstance(other, TraceStep)]
+            step = max(possible, key=partial(is_recorded, recording), default=step)
+        if isinstance(step, Disabled) and corrections and recorded.kind == "relink":
+            continue  # it served a request that is now dropped
+        if isinstance(step, Disabled):
+            raise mismatch(f"{recorded} cannot fire; unmet guard: {step.guard}")
+        # A trace of an exception must raise in its last step, and nowhere else.
+        should_raise = header.property == NO_EXCEPTION and recorded.number == header.length
+        if step.error is not None and not should_raise:
+            raise mismatch(f"{recorded} raises {summarize(step.error)}")
+        if not recording.has_message(step):
+            raise mismatch(f"{recorded} consumes a different message from the recorded one")
+        if not corrections and not recording.has_state(recorded.number, step.after):
+            if should_raise and step.error is None:
+                raise mismatch(f"{recorded} no longer raises an exception")
+            if (correction := recording.correction(step)) is None:
+                raise mismatch(f"the state after {recorded} differs from the recorded one")
+            corrections.append(
+                "the trace predates a correction that changes the effect of step"
+                f" {recorded.number}, {recorded}: {correction}"
+            )
+        steps.append(replace(step, ticks=ticks))
+        state = step.after
+    return tuple(steps)
+
+
+def execute_ticks(
+    presenter: Presenter, model: Model, recorded: RecordedStep, state: State
+) -> tuple[TraceStep, ...] | Disabled:
+    """Execute the ticks that a file has folded into a step."""
+    ticks: list[TraceStep] = []
+    while len(ticks) < recorded.ticks:
+        if (tick := next_tick(presenter, model, state)) is None:
+            return Disabled(why_disabled(model, model.steps[-1], state) or "the model is timed")
+        ticks.append(tick)
+        state = tick.after
+    return tuple(ticks)
+
+
+def is_recorded(recording: Recording, step: TraceStep | Disabled) -> bool:
+    """Return whether the step reaches the recorded state, or did so before a known bug fix."""
+    return isinstance(step, TraceStep) and (
+        recording.has_state(step.number, step.after) or recording.correction(step) is not None
+    )
+
+
+def step_mismatch(model: Model, state: State, number: int, reason: str) -> ReplayMismatch:
+    """Return the error for step `number`, with the steps that are enabled instead.
+
+    If the step is missing only because the network has too few branches so far, listing the
+    enabled steps raises RebuildModel, and the replay starts again.
+    """
+    names = [str(step) for step in enabled_steps(model, state)]
+    listed = ", ".join(names[:MAX_STEPS_LISTED]) or "nothing"
+    if len(names) > MAX_STEPS_LISTED:
+        listed += f" and {len(names) - MAX_STEPS_LISTED} more"
+    replayed = number - 1
+    if replayed > 1:
+        prefix = f"the first {replayed} steps replay"
+    else:
+        prefix = "the first 1 step replays" if replayed else "no step replays"
+    return ReplayMismatch(f"step {number}: {reason}; {prefix}; enabled there: {listed}", replayed)

@@ -1,0 +1,189 @@
+"""Follow each message of a trace from its send to its fate, for pages, diagrams and `--json`.
+
+States do not identify individual messages, so the channels are compared before and after each step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from roamcheck.checker.core.wording.published import message_data, message_kind
+from roamcheck.model.compiler.layout import Channel
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.interface import method_of
+from roamcheck.nodes.values.identity import is_same
+
+from .connection_names import UNNAMED, ConnectionNames
+from .fates import (
+    CUT_OFF,
+    DROPPED,
+    HELD,
+    RETURNED,
+    ExecutedStep,
+    TrackedMessage,
+    discarded_sends,
+    input_fate,
+    multiset_difference,
+    queue_changes,
+    renumbered_queues,
+)
+from .links import LinkSlots, QueueKey
+
+
+def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
+    """Return the messages that a step sends, with their fates, as `replay --json` prints them.
+
+    "ended" is the step in which a message left its channel, and "back" the step in which its sender
+    got it back. Either is None if that never happened.
+    """
+    return [
+        {
+            "from": message.sender,
+            "to": message.receiver,
+            "message": message_data(message.payload)
+            if message_kind(message.payload)
+            else str(message.payload),
+            "fate": message.fate.replace(" ", "-"),
+            "ended": message.ended_at,
+            "back": message.returned_at,
+            **({"description": message.description} if message.description else {}),
+            **connection_record(message),
+        }
+        for message in messages
+        if message.sent_at == step
+    ]
+
+
+def connection_record(message: TrackedMessage) -> dict[str, int | None]:
+    if message.connection is None:
+        return {}
+    # A receiver that never learns of the connection has no number for it.
+    number = message.connection if message.connection >= 0 else None
+    return {"connection": number, "connection_name": message.connection_name}
+
+
+def sent_message(
+    queue: QueueKey, payload: Any, step: int, names: ConnectionNames
+) -> TrackedMessage:
+    u, v, number = queue
+    name = None if number is None else names.name(v, u, number)
+    return TrackedMessage(u, v, payload, sent_at=step, connection=number, connection_name=name)
+
+
+def track_messages(
+    model: Model,
+    initial: State,
+    steps: Sequence[ExecutedStep],
+    is_returnable: Callable[[TrackedMessage], bool],
+) -> list[TrackedMessage]:
+    """Return every message of an execution with its fate, in the order of sending.
+
+    `is_returnable` says whether the sender gets a message back when its link goes down. That
+    happens in the same step, unless the channel has a slot for pending returns.
+    """
+    slots = LinkSlots.of(model)
+    names = ConnectionNames.initially(model, initial) if slots.live else UNNAMED
+    messages = [
+        sent_message(key, payload, 0, names)
+        for key, payloads in slots.queues(initial).items()
+        for payload in payloads
+    ]
+    in_flight = [*messages]
+    for executed in steps:
+        consumed = consume_message(slots, executed, in_flight)
+        if executed.error is not None:  # the channels are unchanged
+            break
+        for old, (_, _, number) in renumbered_queues(executed).items():
+            for message in in_flight:
+                if (message.sender, message.receiver, message.connection) == old:
+                    message.connection = number
+        sent = []
+        now = executed.number
+        for key, removed, added in queue_changes(slots, executed):
+            u, v, number = key
+            for payload in removed:
+                candidates = [
+                    m for m in in_flight if m.ended_at is None and m.matches(key, payload)
+                ]
+                # `number` is that of the tcp connection; None is a plain link.
+                if number is None:
+                    # Equal messages cannot be told apart, so take the oldest.
+                    message = candidates[0]
+                    message.fate = DROPPED
+                    if (u, v) not in slots.returns.values() and is_returnable(message):
+                        message.fate = RETURNED
+                        message.returned_at = now
+                else:  # a connection loses its newest messages
+                    message = candidates[-1]
+                    message.fate = CUT_OFF
+                message.ended_at = now
+            for payload in added:
+                sent.append(sent_message(key, payload, now, executed.names_after))
+                if consumed and u != v and consumed.matches(key, payload):  # a duplicate
+                    sent[-1].sent_at = consumed.sent_at
+        # Sends on a dead link or connection never enter a queue. `live` is empty without tcp.
+        fate = CUT_OFF if slots.live else DROPPED
+        sent += (
+            TrackedMessage(*send, sent_at=now, ended_at=now, fate=fate)
+            for send in discarded_sends(slots, executed)
+        )
+        messages += sent
+        in_flight = [message for message in (*in_flight, *sent) if message.ended_at is None]
+        track_returns(slots, executed, messages)
+    held = slots.held(steps[-1].after if steps else initial)
+    for message in in_flight:
+        if (message.sender, message.receiver) in held:
+            message.fate = HELD
+    return messages
+
+
+def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[TrackedMessage]) -> None:
+    """Update the messages that a step queues for their sender, or hands back to it.
+
+    `slots.returns` maps each queue of undelivered messages to its channel. A dropped message that
+    enters one becomes RETURNED; `returned_at` is set when it leaves.
+    """
+    before: Any = executed.before
+    after: Any = executed.after
+    for slot, channel in slots.returns.items():
+        for payload in multiset_difference(after[slot], before[slot]):
+            if message := first_unreturned(messages, channel, payload, DROPPED):
+                message.fate = RETURNED
+        for payload in multiset_difference(before[slot], after[slot]):
+            if message := first_unreturned(messages, channel, payload, RETURNED):
+                message.returned_at = executed.number
+
+
+def consume_message(
+    slots: LinkSlots, executed: ExecutedStep, in_flight: Sequence[TrackedMessage]
+) -> TrackedMessage | None:
+    """Return the message that the step delivers or loses, and record its fate.
+
+    It is the oldest match in `in_flight`. The result is None if the step takes nothing off a link.
+    """
+    if (key := slots.source_queue(executed.step, executed.before)) is None:
+        return None
+    message = next((m for m in in_flight if m.matches(key, executed.consumed)), None)
+    if message is not None:
+        message.ended_at = executed.number
+        message.fate = input_fate(executed)
+    return message
+
+
+def first_unreturned(
+    messages: list[TrackedMessage], channel: Channel, payload: Any, fate: str
+) -> TrackedMessage | None:
+    """Return the first message with this channel, payload and fate that is not back yet."""
+    for message in messages:
+        same = (message.sender, message.receiver) == channel
+        # A returned message may have lost its link-layer frame; `content` is without it.
+        same &= is_same(payload, message.payload) or is_same(payload, message.content)
+        if same and message.fate == fate and message.returned_at is None:
+            return message
+    return None
+
+
+def sender_handles_returns(nodes: dict[str, Any]) -> Callable[[TrackedMessage], bool]:
+    """Return a predicate that is true if a message's sender has a `returned` handler."""
+    return lambda message: method_of(nodes[message.sender], "returned") is not None

@@ -9,27 +9,27 @@ import os
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, TypedDict, Unpack
 
-from roamcheck.checker.core.results.recorded import replay_recording, starts_in
+from roamcheck.checker.core.results.recorded import replay_recording
 from roamcheck.model import formats
-from roamcheck.model.compiler.faults.ticks import Scale
-from roamcheck.model.compiler.network_layout import Pairing
 from roamcheck.model.network import ALL, Network
 from roamcheck.model.worlds import WORLDS
-from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.class_caches import forget_classes
-from roamcheck.nodes.errors import ReplayMismatch, UsageError
-from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
-from roamcheck.spec.readings import NAMED_SETS
+from roamcheck.nodes.errors import UsageError
 
-from .core.loading.factories import as_params, build_network, find_factory, param_texts
-from .core.loading.projects import FILE_TARGET, Project
-from .core.loading.projects import model_errors as model_errors
+from .core.loading.factories import as_params
+from .core.loading.projects import FILE_TARGET
 from .core.networks import system as networks
-from .core.networks.system import UNNAMED, NetworkSystem
+from .core.networks.loading import (
+    LocatedTarget,
+    is_edited,
+    load_network,
+    load_network_recording,
+    without_unset,
+)
+from .core.networks.system import NetworkSystem
 from .core.storage.files import FileError, exists, read_text
 from .core.storage.manifests import read_manifest
 from .core.support.options import require_integer, require_known
@@ -62,12 +62,6 @@ class ScenarioOptions(TypedDict, total=False):
     repeats: int | None
     periods: int | None
     mutant: str | None
-
-
-class LocatedTarget(str):
-    """A Python target that is imported through `project` instead of being searched for."""
-
-    project: Project
 
 
 LOAD_OPTIONS = ("params", "world", "losses", *ScenarioOptions.__annotations__)
@@ -118,10 +112,6 @@ def load(
             require_integer("losses", losses, 0)
         return load_network(target, params or {}).assuming(**overrides)
     return configure_scenario(target, params, {**overrides, **options})
-
-
-def without_unset(options: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in options.items() if value is not None and value != {}}
 
 
 def is_python(target: object) -> bool:
@@ -179,6 +169,8 @@ def configure_scenario(
     ambiguous passage in the papers: "reading" holds single choices, and "readings" names a set of
     them. "mutant" names a planted bug. `params` must be empty.
     """
+    from roamcheck.spec.readings import NAMED_SETS
+
     from .pubsub.config import make_config
     from .pubsub.system import ScenarioSystem
 
@@ -203,51 +195,6 @@ def configure_scenario(
     return ScenarioSystem(make_config(scenario, **options), mutant, file=file)
 
 
-def split_target(target: str) -> tuple[str, str]:
-    """Return a Python target's file or module, and the name after the colon."""
-    if match := FILE_TARGET.fullmatch(target):
-        return match[1], match[2] or ""
-    module, _, name = target.partition(":")
-    return module, name
-
-
-def locate(target: str) -> tuple[Project, str, str]:
-    """Return a Python target's project, its file or module, and the name after the colon."""
-    module, name = split_target(target)
-    if isinstance(target, LocatedTarget):
-        return target.project, module, name
-    project = Project.from_file(module) if is_source_name(module) else Project.from_module(module)
-    if project is None:
-        raise FileError(f"{module}: no such file, bundled scenario or module")
-    return project, module, name
-
-
-def load_network(target: Any, params: Mapping[str, object], recorded: str = "") -> NetworkSystem:
-    """Load a Python target. `recorded` is the network's name in a stored file, if any."""
-    texts = param_texts(params)
-    with model_errors(target):
-        if not isinstance(target, str):
-            name = getattr(target, "__name__", UNNAMED)
-            return NetworkSystem(build_network(name, target, params), name, texts)
-        project, file, requested = locate(target)
-        module = project.import_model()
-        for key, value in params.items():
-            # The model has a fresh copy of each hidden module, so its classes are not the caller's.
-            if top_level(type(value).__module__) in project.hidden:
-                raise UsageError(
-                    f"the class of parameter {key} may be out of date: its file has changed;"
-                    " restart Python, or pass the network's function instead of its file"
-                )
-        if not requested and recorded in vars(module):
-            requested = recorded
-        name = find_factory(module, file, requested, params)
-        with project.imports():
-            network = build_network(name, vars(module)[name], params)
-    # Building the network may have imported files that no import statement names.
-    project.add_dynamic_sources()
-    return NetworkSystem(network, name, texts, project, file=str(target))
-
-
 # ---- stored traces and logs ----------------------------------------------------------------------
 
 
@@ -268,17 +215,16 @@ def load_recording(
     variant its `protocol`. With `any_name`, the network may have another name than the recorded
     one, as a repaired copy may.
 
-    A trace of a TOML scenario contains the scenario. For a network, several variants of the system
-    are tried, and the first that has the trace's initial state is chosen.
+    A trace of a TOML scenario contains the scenario.
     """
-    from .pubsub import trace_format
-
     if protocol is not None and (is_python(target) or isinstance(target, NetworkSystem)):
         raise UsageError("--protocol applies only to a scenario's trace, which needs no --model")
     text = read_text(path)
     target = os.fspath(target) if isinstance(target, os.PathLike) else target
     family = str(read_header(text).get("format")).partition("/")[0]
     if family != formats.NETWORK_TRACE.partition("/")[0]:
+        from .pubsub import trace_format
+
         scenario = trace_format.loads(text, path)
         config = config_for_trace(path, scenario.header, target, protocol)
         return system_for_scenario_trace(path, config, target), scenario
@@ -288,74 +234,7 @@ def load_recording(
             f"{path}: is a trace of the Python network {recording.inputs['network']}; name its"
             " file with --model FILE.py, or in Python as the target of replay()"
         )
-    system = system_for_network_trace(path, recording.inputs, target, any_name)
-    # The state layout depends on two things that a file may not state: whether nodes turned out
-    # to open links, and, in release 0.1, the world.
-    variants = [system]
-    if "world" not in recording.inputs and not isinstance(target, System):
-        variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
-    variants += [variant.with_learned(Learned(has_dialling=True)) for variant in variants]
-    variants = [as_recorded(variant, recording.inputs) for variant in variants]
-    # Programs hold objects from their libraries' caches, such as a parsed URL. Those fill in lazy
-    # attributes during a search, so exact digests depend on what the process has run before.
-    if system.network.has_programs() and not is_edited(variants[0], recording):
-        recording = replace(recording, accepts_portable=True)
-    matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
-    system = next(matching, variants[0])
-    if places := recording.inputs.get("excluded_failures"):
-        system = with_needed_exclusions(system, tuple(places), recording)
-    return system, recording
-
-
-def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:
-    """Return the system with what the search that wrote a trace had learned about it.
-
-    `inputs` comes from the trace's header. Step indices and states depend on these facts.
-    """
-    from roamcheck.checker.core.storage.branch_limits import read_clocks
-
-    is_explicit = bool(inputs.get("explicit_duplicates"))
-    ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
-    learned = Learned(
-        explicit_duplicates=is_explicit,
-        persistent_messages=not is_explicit,
-        ordered_classes=frozenset(ordered_classes or ()),
-        parallel_connections=inputs.get("lanes") or 1,
-        clocks=read_clocks(inputs.get("clocks") or {}),
-    )
-    tick = inputs.get("tick_microseconds")
-    if tick and (horizon := inputs.get("horizon_ticks")):
-        learned |= Scale(tick, horizon).as_learned()
-    elif tick:
-        learned |= Learned(durations=frozenset({tick}))
-    if system.network.blueprints():
-        system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
-    if inputs.get("version") == "0.3.0":  # which checked `leads_to` in both ways
-        system = replace(system, pairing=Pairing.DISTINCT | Pairing.SAME)
-    return system.with_learned(learned)
-
-
-def with_needed_exclusions(
-    system: NetworkSystem, places: tuple[str, ...], recording: Recording
-) -> NetworkSystem:
-    """Exclude the exceptions at `places`, as the recording search did, if the trace needs that.
-
-    An exception in `start` or behind a synchronous link hides the other branches of its step.
-
-    `places` are the source locations of the exceptions whose steps that search pruned. The
-    exclusion is kept only if the trace replays with it, and gives a different result than without
-    it.
-    """
-
-    def replayed_text(variant: NetworkSystem) -> str | None:
-        """Return the trace as replayed in `variant`, or None if it does not replay there."""
-        try:
-            return str(replay_recording(variant, recording))
-        except ReplayMismatch:
-            return None
-
-    excluding = replace(system, excluded_failures=places)
-    return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
+    return load_network_recording(path, recording, target, any_name)
 
 
 def config_for_trace(
@@ -405,30 +284,6 @@ def system_for_scenario_trace(path: str, config: ScenarioConfig, target: Target 
     return ScenarioSystem(config)
 
 
-def system_for_network_trace(
-    path: str, inputs: Mapping[str, Any], target: Any, any_name: bool
-) -> NetworkSystem:
-    """Load `target` with the parameters, world and loss budget of the trace at `path`.
-
-    `inputs` comes from the trace's header; its "set" holds the parameters as text. A system that is
-    already loaded keeps its own settings. Raises UsageError if the trace is of another network,
-    unless `any_name` is set.
-    """
-    if isinstance(target, NetworkSystem):
-        return replace(target, selected=(), learned=NOTHING_LEARNED)
-    name = inputs["network"]
-    if match := FILE_TARGET.fullmatch(name):  # release 0.1 stored the file with --checkpoint
-        name = match[2] or UNNAMED
-    params = {} if isinstance(target, Network) else as_params(inputs["set"])
-    system = load_network(target, params, name)
-    if not any_name and name != system.name and UNNAMED not in (name, system.name):
-        raise UsageError(f"{path} is a trace of the network {name}, not of {system.name}")
-    losses = ALL if inputs.get("losses") == "ALL" else inputs.get("losses")
-    if (keyed := networks.read_keyed_losses(path, inputs)) is not None:
-        losses = keyed or 0
-    return system.assuming(**without_unset({"world": inputs.get("world"), "losses": losses}))
-
-
 def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     trace = replay_recording(system, recording)
@@ -439,16 +294,6 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     elif change := protocol_change(system, recording):
         return replace(trace, warnings=(*trace.warnings, f"{change}, but it still replays"))
     return trace
-
-
-def is_edited(system: System, recording: network_reader.NetworkRecording) -> bool:
-    """Return whether the model is known to have changed since the trace was recorded."""
-    recorded = recording.inputs.get("model_digest")
-    current = system.digest()
-    if not recorded or not current:
-        return False
-    # Commands that follow single executions record their traces with unbounded queues.
-    return recorded not in (current, system.without_capacity().digest())
 
 
 def protocol_change(system: System, recording: Recording) -> str | None:

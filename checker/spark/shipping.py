@@ -21,7 +21,8 @@ from roamcheck.checker.cluster.bundle import Bundle, BundleBuilder
 from roamcheck.checker.cluster.failures import ShippingError as ShippingError
 from roamcheck.checker.cluster.workspace import ProjectLayout, ShippedProject, open_workspace
 from roamcheck.checker.core.loading.factories import as_params
-from roamcheck.checker.core.loading.projects import Project
+from roamcheck.checker.core.loading.projects import Project, model_errors
+from roamcheck.checker.core.networks.loading import LocatedTarget, locate, split_target
 from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
 from roamcheck.checker.core.system.system import System, json_digest
 from roamcheck.model.scenario import Scenario, as_data
@@ -65,7 +66,7 @@ class ShippedFile(ShippedTarget):
 
     def load(self, **options: Any) -> System:
         workspace = open_workspace(self.bundle)
-        located = loader.LocatedTarget(self.target)
+        located = LocatedTarget(self.target)
         located.project = ShippedProject(self.layout, workspace)
         try:
             return loader.load(located, **options)
@@ -139,8 +140,8 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
     if not isinstance(target, str):
         return ship_object(target, strings_in(params))
     # The project is the model's file together with the modules that it imports.
-    project = loader.locate(target)[0]
-    with loader.model_errors(target):
+    project = locate(target)[0]
+    with model_errors(target):
         project.import_model()  # it may extend sys.path
     return ship_file(target, project, strings_in(params))
 
@@ -159,7 +160,7 @@ def ship_system(system: System) -> ShippedSystem:
         target = ShippedScenario(str(system.digest()), system, system.file)
     elif system.project is not None and system.file and is_reloadable(system, system.project):
         # Build "FILE.py:NAME", whether or not the user's target included the name.
-        file = f"{loader.split_target(system.file)[0]}:{system.name}"
+        file = f"{split_target(system.file)[0]}:{system.name}"
         target = ship_file(file, system.project, strings_in([system.params]))
         settings = (
             system.params,
@@ -204,7 +205,7 @@ def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedF
         files={name: str(path) for name, path in files.items() if name in project.sources},
     )
     # The last item is the NAME of the target, since one file may define several models.
-    digest = json_digest([bundle.digest, project.module_name, loader.split_target(target)[1]])
+    digest = json_digest([bundle.digest, project.module_name, split_target(target)[1]])
     return ShippedFile(digest, target, layout, bundle)
 
 

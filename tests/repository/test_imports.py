@@ -53,13 +53,24 @@ IMPORTED_IN = {  # the only places that may import each library
     ),
 }
 LOADER = "checker/loader.py"
-PUBSUB_USERS = (
-    LOADER,
-    "checker/pubsub/",
-    "checker/explorer/",
-    "checker/proofs/",
-    "checker/sweeps/scenarios/",
-)
+# The parts of checker/core/, from the bottom up. Each may import only those before it.
+CORE = [
+    *("support", "storage", "verdicts", "liveness", "search", "wording", "traces", "presenter"),
+    *("system", "results", "engines", "live", "loading", "networks", "audit", "diagnosis"),
+    *("checkpoints", "dispatch", "refinement", "check"),
+]
+# The other parts of checker/, and those that each may import besides the core.
+FEATURES = {
+    "cluster": set(),
+    "probability": set(),
+    "pubsub": {"cluster"},
+    "loader": {"pubsub"},
+    "explorer": {"loader", "pubsub"},
+    "logs": {"explorer"},
+    "proofs": {"explorer", "loader", "pubsub"},
+    "spark": {"cluster", "loader"},
+    "sweeps": {"cluster", "explorer", "loader", "probability", "pubsub", "spark"},
+}
 MAX_MODULES_PER_FOLDER = 24
 MAY_PRINT = {"app/report.py", "app/output.py", "app/cli.py", "app/_parent/__main__.py"}
 MAY_PRINT |= {"checker/sweeps/isolation.py"}  # only flushes what the jobs have printed
@@ -162,12 +173,19 @@ def print_violations(file: str, tree: ast.AST) -> Iterator[str]:
         )
 
 
-def pubsub_import_violations(file: str, tree: ast.AST) -> Iterator[str]:
-    """Inside checker/, the engines and the pipeline know nothing of the papers."""
-    if file.startswith("checker/") and not file.startswith(PUBSUB_USERS):
-        for module in imports(tree, package_of(file)):
-            if within(module, "roamcheck.checker.pubsub"):
-                yield f"{file} imports {module}"
+def checker_order_violations(file: str, tree: ast.AST) -> Iterator[str]:
+    """The core imports no feature, and its own parts only downwards."""
+    match file.removesuffix(".py").split("/"):
+        case ["checker", "core", part, *_] if part != "__init__":
+            above = [f"core.{name}" for name in CORE[CORE.index(part) + 1 :]]
+            forbidden = [*above, *FEATURES]
+        case ["checker", part, *_] if part not in ("core", "cli", "__init__"):
+            forbidden = [*FEATURES.keys() - FEATURES[part] - {part}]
+        case _:
+            return
+    for module in imports(tree, package_of(file)):
+        if within(module, *(f"roamcheck.checker.{name}" for name in forbidden)):
+            yield f"{file} imports {module}"
 
 
 def input_kind_violations(file: str, tree: ast.AST) -> Iterator[str]:
@@ -180,7 +198,7 @@ RULES: tuple[Callable[[str, ast.AST], Iterator[str]], ...] = (
     layer_violations,
     purity_violations,
     print_violations,
-    pubsub_import_violations,
+    checker_order_violations,
     input_kind_violations,
 )
 
@@ -217,15 +235,20 @@ def test_source_files_follow_each_architecture_rule(
 
 
 @pytest.mark.xdist_group("sources")
-def test_there_are_no_import_cycles() -> None:
+def test_the_files_and_folders_in_each_folder_import_each_other_in_no_cycle() -> None:
     """Imports that are only for type checking count too."""
+    files = {module_of(file).removesuffix(".__init__"): Path(file) for file in sources()}
     graph = nx.DiGraph()
-    for file, tree in sources().items():
-        here = package_of(file) if file.endswith("__init__.py") else module_of(file)
-        graph.add_edges_from((here, module) for module in imports(tree, package_of(file)))
-    modules = {module_of(file) for file in sources()}
-    cycles = nx.strongly_connected_components(graph.subgraph(modules))
-    assert [sorted(cycle) for cycle in cycles if len(cycle) > 1] == []
+    for file in sources().keys() - {"checker/cli.py"}:
+        for module in imports(sources()[file], package_of(file)):
+            if module in files and not file.startswith("app/_parent/"):
+                # The edge joins the outermost folders, or else the files, in which the two differ.
+                ends = ([*reversed(p.parents), p] for p in (Path(file), files[module]))
+                edge = next(((a, b) for a, b in zip(*ends, strict=False) if a != b), None)
+                if edge is not None and edge[1].name != "__init__.py":
+                    graph.add_edge(*edge)
+    cycles = nx.strongly_connected_components(graph)
+    assert [sorted(map(str, cycle)) for cycle in cycles if len(cycle) > 1] == []
 
 
 @pytest.mark.parametrize("library", IMPORTED_IN)
@@ -320,12 +343,14 @@ def test_no_tracked_file_contains_a_machine_path() -> None:
         (print_violations, "spec/state.py", "print()"),
         (print_violations, "checker/core/search/reference.py", "from sys import stderr"),
         (print_violations, "checker/core/results/replay.py", "click.echo('')"),
-        (pubsub_import_violations, "checker/core/check.py", "from . import pubsub"),
+        (checker_order_violations, "checker/core/check.py", "from .. import pubsub"),
         (
-            pubsub_import_violations,
+            checker_order_violations,
             "checker/core/presenter/export.py",
-            "from ..pubsub.labels import x",
+            "from ..audit.run import x",
         ),
+        (checker_order_violations, "checker/pubsub/system.py", "from ..sweeps import rows"),
+        (layer_violations, "checker/core/check.py", "from roamcheck.programs import program"),
         (input_kind_violations, "app/api.py", "loader.is_python(target)"),
         (input_kind_violations, "checker/core/check.py", "from .loader import is_python as test"),
     ],
@@ -363,10 +388,10 @@ def test_architecture_rule_rejects_a_violating_source(
             "from pathlib import Path\ntext = open(name)",
         ),
         (print_violations, "app/report.py", "print()"),
-        (pubsub_import_violations, LOADER, "from .pubsub import system"),
-        (pubsub_import_violations, "checker/pubsub/system.py", "from . import labels"),
+        (checker_order_violations, LOADER, "from .pubsub import system"),
+        (checker_order_violations, "checker/pubsub/system.py", "from . import labels"),
         (
-            pubsub_import_violations,
+            checker_order_violations,
             "checker/pubsub/costs.py",
             "from roamcheck.model.pubsub import build",
         ),

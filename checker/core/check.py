@@ -213,7 +213,7 @@ class Check:
         if error is None:
             # The audit needs the tables and memoized calls, which go when this method returns.
             result = audited(result, self.builder, next(iter(searches), None), self.options.audit)
-            # On live objects, the audit may have changed what the search left alone.
+            # The audit may have run code, or changed objects, that the search left alone.
             later = (text for text in self.builder.review().doubts() if text not in result.warnings)
             result = replace(result, warnings=(*result.warnings, *later))
             is_final = result.stats.interrupted or result.exit_code is ExitCode.DISAGREES

@@ -93,10 +93,11 @@ def looks_like_step_property(compiler: NetworkCompiler, func: PropertyFunction) 
 def refuse_step_property(compiler: NetworkCompiler, func: PropertyFunction) -> None:
     """Raise ModelError for a step property whose parameters select no nodes.
 
-    With classes, it is a valid property of pairs, and only gets a warning.
+    Otherwise it is a valid property of pairs, and only gets a warning.
     """
     parameters = required_parameters(func)
-    if looks_like_step_property(compiler, func) and None in parameters.values():
+    selects_nodes = all(kind and nodes_of_class(compiler, kind) for kind in parameters.values())
+    if looks_like_step_property(compiler, func) and not selects_nodes:
         raise ModelError(
             f"{function_label(func)}({', '.join(parameters)}) fits no two nodes;"
             " to compare one node across a step, list it in every_step"

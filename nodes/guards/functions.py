@@ -65,7 +65,6 @@ class FunctionGuards(Guards):
     """
 
     external_advice = "use a timer or alternatives; if no result depends on it, add harmless=[{!r}]"
-    varying_advice = "use a timer or alternatives"
 
     def __init__(
         self, roots: Iterable[object], harmless: Iterable[str], may_remember: bool = False
@@ -108,7 +107,7 @@ class FunctionGuards(Guards):
         """
         is_recorded = self.trial.count_call()
         calls = self.trial.calls
-        tolerated = self.tolerated
+        readings = self.readings
         shared = self.shared
         is_sampled = calls <= FIRST_SAMPLES or not calls % SAMPLE_INTERVAL
         # A property runs too often to compare each time, and no change is blamed on one call.
@@ -128,7 +127,7 @@ class FunctionGuards(Guards):
             # Also after an exception: the code may have caught a refusal, or failed because of it.
             if compares or self.refusal:
                 self.after_call(where)
-        has_read = tolerated < self.tolerated and tolerated < REPEATED_READINGS
+        has_read = readings < self.readings and readings < REPEATED_READINGS
         if is_recorded or has_read:
             record = Record(where, key, partial(self.repeat, function, arguments), result)
             self.trial.records.append(record)

@@ -19,7 +19,14 @@ from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, location, origin_of
 from roamcheck.nodes.errors import ModelError
 
-from .external import SUSPECT_NAMES, external_call, is_only_printed, uses_files, uses_process
+from .external import (
+    SUSPECT_NAMES,
+    external_call,
+    is_only_printed,
+    only_varies,
+    uses_files,
+    uses_process,
+)
 from .shared_state import SharedState
 from .trial import EVER_CHANGED, Doubt, Trial, remember_change
 from .watches import Watch, touched
@@ -51,7 +58,6 @@ class Guards:
     """
 
     external_advice = "use self.choose, a timer, or stubs"
-    varying_advice = external_advice
     history_advice = "keep it in self"
     has_only_programs = False
 
@@ -72,7 +78,7 @@ class Guards:
         self.stale_cache: str | None = None  # see `inspect_cache_key`
         self.trial = Trial()
         self.notes: dict[Doubt, None] = {}  # see `warn`
-        self.tolerated = 0  # how often the hook has let an external call pass for the trial
+        self.readings = 0  # of clocks and random numbers that the hook has let pass for the trial
 
     def warn(self, text: str) -> None:
         """Keep a warning about something that the running code has done."""
@@ -179,7 +185,7 @@ class Guards:
         if name != "time.sleep":  # which has no result
             use = "files are used" if uses_files(name) else f"{name}() is called"
             self.trial.causes.setdefault(declared, f"{use} at {place}")
-            self.tolerated += not uses_files(name)
+            self.readings += only_varies(name)
         return None
 
     def tolerates(self, name: str) -> bool:
@@ -240,8 +246,8 @@ class Guards:
         """Refuse a call that has failed its trial."""
         causes = {name: cause for trial in trials for name, cause in trial.causes.items()}
         text = "; ".join(causes.values())
-        if self.tolerated:
-            self.refuse(where, f"gives different results ({text}): {self.varying_advice}")
+        if self.readings:
+            self.refuse(where, f"gives different results ({text}): use a timer or alternatives")
         self.refuse(where, f"depends on earlier calls ({text}): {self.history_advice}")
 
     def refuse(self, where: object, reason: str) -> NoReturn:
@@ -279,6 +285,21 @@ class Guards:
         self.trial.add_change(name)
         self.trial.changed.append(watch)
         self.shared.remove(watch)
+
+    def undo_cached_changes(self) -> bool:
+        """Restore the cached results that live nodes have changed. Return whether there were any.
+
+        A node that stores such a result changes the result itself, where a search changes a copy.
+        """
+        caches = self.shared.result_caches
+        changed = [w for w in self.shared.scan.watches if w in caches and any(w.changes())]
+        for watch in changed:
+            watch.restore(watch.recorded)
+            self.warn(
+                f"a node stores and changes a result of {caches[watch].path}, but was checked with"
+                " its own copy; store a copy, or call the function in each handler"
+            )
+        return bool(changed)
 
     def rebase(self) -> None:
         """Accept the changes that the caller has made since the last check."""

@@ -317,7 +317,7 @@ def test_the_guard_covers_step_properties(kind):
     from random import random
 
     with pytest.raises(ModelError, match="random"):
-        check(fed(kind(), 1, every_step=[lambda before, after: random() < 2]))
+        check(fed(kind(), 1, every_step=[lambda before, after: random() < 0.5]))
 
 
 def test_a_property_that_changes_its_arguments_harms_no_other():
@@ -457,10 +457,16 @@ def promoted(old: Server, new: Durable):
 
 
 @pytest.mark.parametrize("keyword", ["always", "when_quiescent", "sometimes"])
-@pytest.mark.parametrize("function", [term_grows, server_term_grows, promoted])
+@pytest.mark.parametrize("function", [term_grows, promoted])
 def test_step_property_under_another_keyword_is_refused(keyword, function):
     with pytest.raises(ModelError, match=r"fits no two nodes; .* list it in every_step$"):
         check(Network({"a": Server()}, **{keyword: [function]}))
+
+
+def test_step_property_that_needs_a_second_node_fails_strict_mode():
+    result = check(Network({"a": Server()}, always=[server_term_grows]))
+    assert (result.ok, result.passes_strict) == (True, False)
+    assert "use every_step" in result.warnings[-1]
 
 
 def test_step_property_that_fits_two_nodes_is_checked_on_them_with_a_warning():

@@ -78,6 +78,10 @@ def audited(
     except KeyboardInterrupt:
         audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)
         return replace(result, audit=audit, stats=replace(result.stats, interrupted=True))
+    # Live nodes that share a memo table differ from the search's, which leaves a warning instead.
+    has_changed = isinstance(builder, NetworkBuilder) and builder.undo_live_changes()
+    if has_changed and found is not None:
+        return result
     result = replace(result, audit=outcome(lockstep, found))
     if found is None:
         return result

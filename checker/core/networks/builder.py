@@ -278,6 +278,10 @@ class NetworkBuilder(ModelBuilder):
         """Return whether `error` has a known source location whose steps are not pruned yet."""
         return place_of(error) not in (None, *self.system.excluded_failures)
 
+    def undo_live_changes(self) -> bool:
+        """Undo what live nodes have changed outside themselves. Return whether there was any."""
+        return self.lowering is not None and self.lowering.nodes.guards.undo_cached_changes()
+
     def review(self) -> NetworkReview:
         return NetworkReview(
             self.system,

@@ -315,7 +315,7 @@ def lit(p: Lamp) -> bool:
         ),
         (
             with_receive(lambda self, _, m: replace(self, n=next(TICKS))),
-            "TICKS is replaced or modified",
+            "is not deterministic",
         ),
         (Network({}), "the network has no nodes"),
         (Network({"a": 3}), "int is not a node"),

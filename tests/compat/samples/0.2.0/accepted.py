@@ -141,6 +141,17 @@ def class_memo_table():
     return mutable(memoize)
 
 
+def stored_memo_table():
+    class Storing(Counter):
+        def __init__(self):
+            self.count, self.squares = 0, squares()
+
+        def receive(self, sender, amount):
+            self.count += self.squares.setdefault(amount, amount * amount) // amount
+
+    return Network({"a": Storing(), "b": Storing()}, moves=MOVES, always=[small])
+
+
 def request_context():
     return frozen(lambda amount: REQUEST.set(amount))
 

@@ -46,10 +46,10 @@ class Harness(Generic[N]):
     def __init__(self, node: N, name: str = "node", *, stubs: bool = False) -> None:
         if isinstance(node, type):
             raise UsageError(f"expected a node, got a class; write Harness({node.__name__}())")
-        if isinstance(node, Blueprint) and node.kind._is_program:
+        if isinstance(node, Blueprint) and (runtime := node.kind.__runtime__).has_event_loop:
             raise UsageError(
-                f"Harness cannot take a Program, such as {node.kind.__name__}: it has no handlers"
-                " to call; put it in a Network, and use `check`"
+                f"Harness cannot take a {runtime.name}, such as {node.kind.__name__}: it has no"
+                " handlers to call; put it in a Network, and use `check`"
             )
         self.name = name
         # Calling a `Node` subclass returns a `Blueprint`, from which the mutable node is built. Any

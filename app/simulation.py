@@ -232,7 +232,7 @@ def simulate_system(
     if not isinstance(timing, Timing):
         raise UsageError(f"timing must be a roamcheck.Timing, got {timing!r}")
     # The model says in which order a program's timers fire, but not after how many seconds.
-    system.refuse_programs("`simulate`", "use `search` to sample its executions")
+    system.refuse_opaque_nodes("`simulate`", "use `search` to sample its executions")
     # A single run needs no limit on queue lengths, which only keeps a search finite.
     builder = system.without_capacity().builder()
 

@@ -19,6 +19,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.runtime import Runtime, shared_runtime
 from roamcheck.nodes.values.identity import SERIALIZATION_TAGS, serialized_as
 
 from .iterables import materialize
@@ -335,10 +336,6 @@ class Network:
         nodes = (node for nodes in self.initial_nodes() for node in nodes.values())
         return [node for node in nodes if isinstance(node, Blueprint)]
 
-    def has_programs(self) -> bool:
-        return bool(self.program_names())
 
-    def program_names(self) -> tuple[str, ...]:
-        nodes = (item for nodes in self.initial_nodes() for item in nodes.items())
-        names = {n for n, node in nodes if isinstance(node, Blueprint) and node.kind._is_program}
-        return tuple(sorted(names, key=str))
+def network_runtime(network: Network) -> Runtime:
+    return shared_runtime(blueprint.kind.__runtime__ for blueprint in network.blueprints())

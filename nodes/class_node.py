@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager
 from functools import partial
 from gc import get_referents
 from inspect import getattr_static
@@ -28,6 +27,7 @@ from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, n
 from .outcomes import LATER, HandlerCall, take_bounded
 from .per_thread import PerThread
 from .recording import traced
+from .runtime import PLAIN_RUNTIME, Runtime
 from .segments import Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
 from .timing import Precision
@@ -69,8 +69,7 @@ class Node:
     ignore: ClassVar[Collection[str]] = ()  # attributes, at any depth, that are not compared
     # While a model is checked, `f(node, *arguments)` replaces the function of this dotted name.
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
-    _is_program: ClassVar[bool] = False  # tells a `Program` without importing asyncio
-    _uncollected: ClassVar[Callable[[], AbstractContextManager[None]]]  # only of a `Program`
+    __runtime__: ClassVar[Runtime] = PLAIN_RUNTIME
 
     if not TYPE_CHECKING:  # type checkers should compare the arguments with those of __init__
 
@@ -91,10 +90,6 @@ class Node:
 
     def _has_only_waited(self) -> bool:
         """Return whether the last call has changed nothing that the node's form does not show."""
-        return False
-
-    def _has_run_handler(self) -> bool:
-        """Return whether this is a program in which `start_server` has served a client."""
         return False
 
     def _unretrieved_error(self) -> BaseException | None:

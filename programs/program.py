@@ -17,19 +17,14 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.timing import PAUSED, RESUMING, SPINNING
 
+from .plugin import ProgramRuntime
 from .runtime.clock import Clock
 from .runtime.discarded import COPIES
-from .runtime.environment import ENVIRONMENT
-from .runtime.guards import ProgramGuards
-from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
 from .runtime.randomness import fresh_random, random_number
-from .runtime.readers import READERS
-from .runtime.refusals import REFUSED_FUNCTIONS
 from .runtime.settings import changed_setting, setting_errors, settings_of
 from .runtime.sockets import Kernel
-from .runtime.time_functions import TIME_STUBS
 
 T = TypeVar("T")
 OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
@@ -62,12 +57,7 @@ class Program(Node):
 
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
     _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
-    _is_program = True
-    _readers = READERS
-    _uncollected = COPIES.uncollected
-    _hashes = ConstantHashes
-    _builtin_stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
-    _program_guards = ProgramGuards
+    __runtime__ = ProgramRuntime()
     stable_id = staticmethod(stable_id)  # a stub for "builtins.id"
     fresh_random = staticmethod(fresh_random)
     random_number = staticmethod(random_number)
@@ -127,9 +117,6 @@ class Program(Node):
 
     def _has_only_waited(self) -> bool:
         return self._loop.clock.is_still
-
-    def _has_run_handler(self) -> bool:
-        return COPIES.hold(self).has_run_handler
 
     def _unretrieved_error(self) -> BaseException | None:
         return next((task._exception for task in self._loop.failed), None)

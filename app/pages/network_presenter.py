@@ -13,7 +13,6 @@ from roamcheck.checker.core.presenter.fault_text import (
     timer_changes,
     timer_deadlines,
 )
-from roamcheck.checker.core.presenter.presenter import is_program_timeout
 from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.call_tables import note_changes
 from roamcheck.checker.core.traces.connection_names import (
@@ -288,8 +287,8 @@ def badge_text(step: TraceStep) -> str:
     match step.action, step.arguments:
         case "tell", {"message": message}:
             return f"input {truncate(message.partition('(')[0] or message, 16)}"
-        case _ if is_program_timeout(step):
-            return step.presenter.timer_label(step)
+        case _ if label := step.presenter.timer_label(step):
+            return label
         case (("timeout" | "timeout too early"), _):
             return f"timer {compact(step.consumed)}"
         case "act", _:

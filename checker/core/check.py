@@ -62,11 +62,13 @@ def check_system(
     """
     options = options or EngineOptions()
     options.validate(engine.name)
-    # A program is restored from its history, which stays in the process that has searched it.
+    # An opaque node is restored from its history, which stays in the process that searched it.
     if not engine.is_local:
-        system.refuse_programs(f"--engine {engine.name}", "use the default engine")
+        system.refuse_opaque_nodes(f"--engine {engine.name}", "use the default engine")
     if options.checkpoint is not None:
-        system.refuse_programs("--checkpoint", "its states cannot be stored; leave the option out")
+        system.refuse_opaque_nodes(
+            "--checkpoint", "its states cannot be stored; leave the option out"
+        )
     builder = system.builder()
     is_local = engine.is_local and options.checkpoint is None
     uses = Uses(

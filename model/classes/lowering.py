@@ -7,20 +7,21 @@ which dict orders are irrelevant, and is replaced when an assumption fails.
 
 from __future__ import annotations
 
-from collections import ChainMap, Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import Any, NamedTuple
-from weakref import WeakKeyDictionary
+from typing import Any
 
 from roamcheck.model.compiler.faults.ticks import exact_scale
 from roamcheck.model.compiler.guards import property_functions
 from roamcheck.model.compiler.set_warnings import observes_send_order, set_warnings
 from roamcheck.model.compiler.validation import may_restart, validate_keywords
-from roamcheck.model.network import Inject, Network
+from roamcheck.model.interface import Model
+from roamcheck.model.network import Inject, Network, network_runtime
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.guards.holes import NO_SOURCE
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.purity import Guards
@@ -45,20 +46,6 @@ from .views import Views
 MANY_STATES = 1_000
 MANY_VARIANTS = 5  # per snapshot
 ADVICE_LENGTH = 24  # warnings of one kind end in the same words
-
-
-class BuiltProgram(NamedTuple):
-    """What a verdict states about a program, and only building it reveals."""
-
-    settings: Any
-    packages: set[str]
-    by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
-    stream_servers: list[set[str]]  # likewise
-    exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
-
-
-# By the node's name. A heading needs them, and has only the network.
-BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyDictionary()
 
 
 class Findings:
@@ -97,6 +84,9 @@ class ClassNodes:
     order of their dicts may count as one.
     """
 
+    guards_class: type[Guards] = Guards
+    table_class: type[LocalStateTable] = LocalStateTable
+
     def __init__(self, network: Network, merges_dicts: bool) -> None:
         validate_keywords(network)
         self.network = network
@@ -106,9 +96,9 @@ class ClassNodes:
         # Objects that frozen copies of nodes refer to instead of copying them.
         self.references = References([[*map(dict, network.initial_nodes())], network])
         # Detects handlers that change shared state, or use clocks, randomness or I/O.
-        special = (kind._program_guards for kind in kinds if hasattr(kind, "_program_guards"))
-        make_guards: type[Guards] = next(special, Guards)
-        self.guards = make_guards(kinds, [*network.harmless], self.references, guard_roots(network))
+        self.guards = self.guards_class(
+            kinds, [*network.harmless], self.references, guard_roots(network)
+        )
         self.shared_arguments = SharedArguments(network, self.guards)
         self.packer = Packer(self.references)  # makes immutable copies of messages
         # By class, the functions that are replaced while its handlers run.
@@ -116,11 +106,11 @@ class ClassNodes:
         self.table = self.new_table(merges_dicts)
         self.precision = Precision()
         self.observes_send_order = observes_send_order(network)
-        self.surroundings = Surroundings(network.program_names(), network.transport == "tcp")
+        self.surroundings = Surroundings(socket_users(network), network.transport == "tcp")
         self.findings = Findings(self.guards)  # warnings shared with other processes
 
     def new_table(self, merges_dicts: bool) -> LocalStateTable:
-        return LocalStateTable(
+        return self.table_class(
             may_restart=may_restart(self.network),
             may_merge=merges_dicts,
             validate=self.validate_node,
@@ -132,7 +122,7 @@ class ClassNodes:
 
     def set_precision(self, learned: Learned) -> None:
         """Have the clocks of programs remember what earlier builds have found to matter."""
-        if not self.network.has_programs():
+        if not network_runtime(self.network).has_event_loop:
             return
         if learned.clocks != self.precision.limits:  # that changes which local states are equal
             self.precision = Precision(learned.clocks, self.precision.reasons)
@@ -172,28 +162,16 @@ class ClassNodes:
         return states
 
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
-        state = self.table.initial_state(self.define(name, blueprint))
-        if blueprint.kind._is_program:
-            program: Any = state.restore()
-            known = BUILT_PROGRAMS.setdefault(blueprint, {})
-            # A replay or a diagnosis builds it again, possibly while the search is still running.
-            earlier = known.get(name)
-            known[name] = BuiltProgram(
-                settings=program._settings,
-                packages=self.findings.packages,
-                by_history=ChainMap(
-                    *(earlier.by_history.maps if earlier else ()), self.table.by_history
-                ),
-                stream_servers=[
-                    *(earlier.stream_servers if earlier else ()),
-                    self.table.stream_servers,
-                ],
-                exposed=[
-                    *(earlier.exposed if earlier and program._loop.clock.has_stand_ins else ()),
-                    self.precision.exposed,
-                ],
-            )
-        return state
+        return self.table.initial_state(self.define(name, blueprint))
+
+    def all_refusals(
+        self, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
+    ) -> str | None:
+        """After a ModelError, return a text that also has the user's next errors, or None.
+
+        `build` returns the current model, and `learn` prepares the next.
+        """
+        return None
 
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
         """Return the definition of one node, with its constructor arguments packed."""
@@ -273,7 +251,9 @@ class Lowering:
     def idle_timer_tables(self) -> Iterator[str]:
         """Warn of each class that lists `timers` as data, but was never seen to set a timer."""
         for kind in self.nodes.handler_warnings:
-            if kind._is_program or has_method(kind, "timers") or not has_method(kind, "timeout"):
+            if kind.__runtime__.has_event_loop:
+                continue
+            if has_method(kind, "timers") or not has_method(kind, "timeout"):
                 continue
             if any(s.timers for s in self.nodes.table.states.values() if s.kind is kind):
                 continue
@@ -312,6 +292,21 @@ class Lowering:
                     f"{name} has {states:,} local states, but only {snapshots[name]:,} apart from"
                     " dict order; to check faster, use a set or create the keys in __init__"
                 )
+
+
+def class_nodes(network: Network, merges_dicts: bool) -> ClassNodes:
+    """Return the `ClassNodes` that suit the network's runtime. Raises ModelError."""
+    return network_runtime(network).subclass(ClassNodes)(network, merges_dicts)
+
+
+def socket_users(network: Network) -> tuple[str, ...]:
+    names = {
+        name
+        for nodes in network.initial_nodes()
+        for name, node in nodes.items()
+        if isinstance(node, Blueprint) and node.kind.__runtime__.uses_sockets
+    }
+    return tuple(sorted(names, key=str))
 
 
 def pack_moves(entry: Any, views: ObjectLayer) -> Any:

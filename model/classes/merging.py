@@ -66,21 +66,20 @@ class MergedSnapshot(Snapshot):
         return node_paths(state.definition, state.form, state.timers)
 
     def displayed_paths(self) -> Mapping[str, str]:
-        if not self.kind._is_program:
+        if not self.kind.__runtime__.is_opaque:
             return self.paths()
         return node_paths(self.variants[0].definition, self.outline, timers=())
 
     def frozen(self) -> tuple[Any, Any]:
         state = self.variants[0]
-        return self.outline if self.kind._is_program else state.form, state.definition.references
+        form = self.outline if self.kind.__runtime__.is_opaque else state.form
+        return form, state.definition.references
 
     @cached_property
     def outline(self) -> Form:
-        """The form of a program's public attributes, without the insides of its loop."""
-        from roamcheck.programs.runtime.outline import outline  # it imports asyncio
-
+        """The form of what traces show of an opaque node."""
         references = self.variants[0].definition.references
-        copy = outline(self.restore())
+        copy = self.kind.__runtime__.outline(self.restore())
         return freeze(copy, references, ignore=self.kind.ignore, lenient=True).form
 
     def portable_digest(self) -> str:

@@ -25,14 +25,14 @@ from roamcheck.nodes.values.snapshot import unpack
 
 from .calls import MAX_RUNS, NodeDefinition
 from .live import Chooser, LiveNode, reporting_failures
-from .lowering import ClassNodes, pack_moves
+from .lowering import class_nodes, pack_moves
 from .table import node_paths
 from .views import Views
 
 
 def live_layout(network: Network) -> LiveLayout:
     """Return the layout of a network whose class nodes are built by their own processes."""
-    classes = ClassNodes(network, merges_dicts=False)
+    classes = class_nodes(network, merges_dicts=False)
     views = Views(classes.packer, shares_copies=False)
     initial = [
         {

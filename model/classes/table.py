@@ -4,14 +4,15 @@ The table outlives the rebuilds of a model, so a handler runs once per local sta
 
 A state is normally restored by thawing its form. That is impossible if it holds a generator, or if
 `ignore` has left attributes out. So each state also remembers one call that led to it, and is then
-restored by repeating the calls since its nearest thawable ancestor. No state of a program can be
-thawed, so the object that a step has just produced is kept as a *spare*, for a later step to use.
-A garbage collection ends all spares, so no result depends on when finalizers run.
+restored by repeating the calls since its nearest thawable ancestor. An *opaque* node, such as a
+program, can never be thawed. So the object that a step has just produced is kept as a *spare*, for
+a later step to use. A garbage collection ends all spares, so no result depends on when finalizers
+run.
 
-A program may hold an object that cannot even be read, such as a C parser. Such a state is *compared
-by history*: it also has the digest of the state before it, and the call between them. Handlers are
-repeatable, so these determine what is hidden. The rule looks only at the state itself, so it needs
-no restart, and states merge again once the object is gone.
+An opaque node may hold an object that cannot even be read, such as a C parser. Such a state is
+*compared by history*: it also has the digest of the state before it, and the call between them.
+Handlers are repeatable, so these determine what is hidden. The rule looks only at the state itself,
+so it needs no restart, and states merge again once the object is gone.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class Derivation(NamedTuple):
 
 
 class Spare(NamedTuple):
-    """A live program that nobody uses, and the number of garbage collections before it was made."""
+    """A live node that nobody uses, and the number of garbage collections before it was made."""
 
     node: weakref.ref[Node]  # `discarded.py` holds it until the next collection
     collections: int
@@ -120,9 +121,9 @@ class LocalState:
         With `chooses_set_order`, the sets of a thawed node let the checker choose their iteration
         order.
         """
-        if not self.kind._is_program:
+        if not self.kind.__runtime__.is_opaque:
             return self.rebuild(chooses_set_order)
-        with self.kind._uncollected():
+        with self.kind.__runtime__.uncollected():
             return self.rebuild(chooses_set_order)
 
     def rebuild(self, chooses_set_order: bool) -> Node:
@@ -160,8 +161,8 @@ class LocalState:
         self.spares.append(Spare(weakref.ref(node), count_collections()))
 
     def peek(self) -> Node:
-        """Return a program that the caller only reads, and does not keep. It remains a spare."""
-        with self.kind._uncollected():
+        """Return an opaque node that the caller only reads and does not keep. It stays a spare."""
+        with self.kind.__runtime__.uncollected():
             node = self.restore()
             self.keep_spare(node)
         return node
@@ -223,7 +224,6 @@ class LocalStateTable:
         self.sampled: set[str] = set()  # the places at which set orders were left out
         self.sampled_folds: set[str] = set()  # of the current call, if its results should differ
         self.by_history: dict[str, str] = {}  # by node, the first unreadable class that it held
-        self.stream_servers: set[str] = set()  # the nodes that have run a `start_server` handler
 
     def initial_state(self, definition: NodeDefinition) -> LocalState:
         """Return the state after `__init__`. Its exceptions propagate."""
@@ -301,7 +301,7 @@ class LocalStateTable:
         first, result = self.run(definition, derivation, is_guarded=True)
         self.after_run(first, call)
         trial = definition.guards.trial
-        if not definition.kind._is_program and trial.count_call():
+        if not definition.kind.__runtime__.is_opaque and trial.count_call():
             repeat = partial(self.run, definition, derivation, is_guarded=False)
             trial.records.append(Record(call, result_key, lambda: repeat()[1], result))
         if not self.should_repeat():
@@ -310,21 +310,13 @@ class LocalStateTable:
         # `widths` has the number of options at each choice of a run.
         if first.widths != second.widths or result_key(result) != result_key(repeated):
             definition.guards.verify()  # a changed global is the better explanation
-            if definition.kind._is_program:
-                self.refuse_stored_address(definition, derivation)
+            self.refuse_known_cause(definition, derivation)
             change = isinstance(result, Transition) and result.state.describe_change(second.node)
             raise not_repeatable(definition, call, change or None)
         return first, result
 
-    def refuse_stored_address(self, definition: NodeDefinition, derivation: Derivation) -> None:
-        """Raise ModelError if a program's step keeps or sends a result of `id`."""
-        guards: Any = definition.guards
-        for state in self.states.values():  # an earlier step may have made the call
-            state.spares.clear()
-        with guards.recording_addresses() as places:
-            _, result = self.run(definition, derivation, is_guarded=False)
-        if isinstance(result, Transition):
-            guards.refuse_addresses(definition, places, repr((result.state.form, result.sends)))
+    def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
+        """Raise ModelError if the table can tell why a call does something else each time."""
 
     def after_run(self, effects: ScriptedCall, call: HandlerCall) -> None:
         """Check that a guarded run changed no shared state, and note if it skipped set orders."""
@@ -341,8 +333,8 @@ class LocalStateTable:
         runner: type[ScriptedCall] = ScriptedCall,
     ) -> tuple[ScriptedCall, Transition | NodeFailure | None]:
         """Restore a node, run a handler and freeze the result, which is None for LATER."""
-        if definition.kind._is_program:
-            with definition.kind._uncollected():
+        if definition.kind.__runtime__.is_opaque:
+            with definition.kind.__runtime__.uncollected():
                 return self.run_and_freeze(definition, derivation, is_guarded, runner)
         self.runs += 1
         if self.runs >= self.runs_per_collection and not gc.isenabled():
@@ -380,7 +372,7 @@ class LocalStateTable:
         if (definition.name, after.kind) not in self.validated:
             self.validate(definition, node)
             self.validated.add((definition.name, after.kind))
-        if definition.kind._is_program and after.derivation == derivation:
+        if definition.kind.__runtime__.is_opaque and after.derivation == derivation:
             after.keep_spare(node)
         return effects, Transition(after, sends)
 
@@ -415,7 +407,7 @@ class LocalStateTable:
         unordered_context = context
         history = "", ""
         if frozen.unreadable:
-            assert derivation is not None  # only symmetry and Spark have none; they refuse programs
+            assert derivation is not None  # symmetry and Spark have none, but refuse opaque nodes
             self.by_history.setdefault(definition.name, frozen.unreadable)
             history = derivation.digest(), derivation.digest(unordered=True)
             # Otherwise the ticks of an idle clock would lengthen the history forever.
@@ -423,8 +415,6 @@ class LocalStateTable:
                 history = derivation.previous.history
             context += history[0]
             unordered_context += history[1]
-        if node._has_run_handler():
-            self.stream_servers.add(definition.name)
         key = frozen.form, context
         state = self.states.get(key)
         if state is None:
@@ -446,13 +436,9 @@ def count_collections() -> int:
 def not_repeatable(
     definition: NodeDefinition, call: HandlerCall, change: str | None = None
 ) -> ModelError:
+    advice = definition.kind.__runtime__.unrepeatable_advice
     text = f"{call} {NOT_REPEATABLE}{f' ({change})' if change else ''}"
-    if definition.kind._is_program:
-        text += (
-            "; if it iterates over a set of functions or other objects, use a list or a dict; if it"
-            ' computes with id(), add "builtins.id": Program.stable_id to its stubs'
-        )
-    return ModelError(text)
+    return ModelError(f"{text}; {advice}" if advice else text)
 
 
 def observes_sends(definition: NodeDefinition, kind: type[Node]) -> bool:
@@ -490,7 +476,7 @@ def freeze_node(
             definition.references,
             unordered=unordered,
             ignore=kind.ignore,
-            lenient=kind._is_program,
+            lenient=kind.__runtime__.is_opaque,
         )
     except UnsupportedState as error:
         hint = (

@@ -88,8 +88,8 @@ class Views(ObjectLayer):
         self.projection = cache(self.project)
 
     def private_copy(self, state: LocalState) -> Any:
-        # A garbage collection could change a program while it waits in the cache.
-        return state.peek() if state.kind._is_program else self.cached_copy(state)
+        # A garbage collection could change an opaque node while it waits in the cache.
+        return state.peek() if state.kind.__runtime__.is_opaque else self.cached_copy(state)
 
     def pack(self, message: Any) -> Any:
         return self.packer.pack(message)

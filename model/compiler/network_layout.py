@@ -36,6 +36,7 @@ from roamcheck.nodes.interface import NodeState, call_actions, call_timers, meth
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.values.identity import (
     attributes,
@@ -131,7 +132,7 @@ class NetworkLayout(NodeLayout):
         has_dialling = learned.has_dialling
         # Over TCP, a program has no links but those of its sockets.
         if net.transport == "tcp":
-            self.programs = frozenset(name for name in nodes if is_program(nodes[name]))
+            self.programs = frozenset(name for name in nodes if uses_sockets(nodes[name]))
             links = [link for link in links if self.programs.isdisjoint(link)]
             has_dialling = has_dialling or bool(self.programs)
             for walk in walks:
@@ -651,8 +652,8 @@ def change_key(change: object) -> str:
     return identity((ground, tells, [sorted(map(identity, part)) for part in parts.values()]))
 
 
-def is_program(node: object) -> bool:
-    return getattr(node_class(node), "_is_program", False)
+def uses_sockets(node: object) -> bool:
+    return runtime_of(node_class(node)).uses_sockets
 
 
 def nodes_of_move(move: Any) -> Iterator[str]:

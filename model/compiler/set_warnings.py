@@ -51,7 +51,9 @@ def set_warnings(
         properties=[getattr(function, "__code__", None) for function in functions],
         keeps_sets=keeps_sets,
         observes_sends=observes_send_order(network),
-        programs=[isinstance(n, Blueprint) and n.kind._is_program for n in nodes],
+        runs_libraries=[
+            isinstance(n, Blueprint) and n.kind.__runtime__.runs_libraries for n in nodes
+        ],
     )
 
 

@@ -23,6 +23,7 @@ from typing import Any
 
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.handlers import ACTION_PARAMETERS, HANDLERS
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.values.identity import attributes
 
 from .bytecode import global_names, nested_code
@@ -155,8 +156,8 @@ def handler_names(kind: type) -> list[str]:
 
 def asyncio_callbacks(kind: type) -> list[str]:
     """Return the methods that an event loop calls: a program's `main`, and those of a protocol."""
-    if getattr(kind, "_is_program", False):
-        return ["main"]
+    if entry_points := runtime_of(kind).entry_points:
+        return [*entry_points]
     protocols = (base for base in kind.__mro__ if base.__module__ == "asyncio.protocols")
     names = (name for base in protocols for name in vars(base) if not name.startswith("_"))
     # Send buffers never fill, so flow control is not reached in any model.

@@ -44,7 +44,7 @@ def find_holes(
     shared: SharedState,
     executed: Container[int],
     exempt: Container[str],
-    has_only_programs: bool = False,
+    all_run_libraries: bool = False,
 ) -> Iterator[str]:
     """Yield a warning for each kind of code whose behaviour the checker may miss.
 
@@ -56,7 +56,7 @@ def find_holes(
     relevant = relevant_code(shared.scan, executed)
     functions, unreadable = parse_functions(relevant)
     caches = library_caches(shared, {name for code, _ in relevant for name in code.co_names})
-    if has_only_programs:  # nearly every asyncio library has caches, mostly of strings and URLs
+    if all_run_libraries:  # nearly every asyncio library has caches, mostly of strings and URLs
         caches = (cache for cache in caches if not all(map(is_value, cached_results(cache))))
     places: dict[str, list[str]] = {  # source locations, by the template of their warning
         CACHE: [location(inspect.unwrap(cache).__code__, None) for cache in caches],
@@ -69,9 +69,9 @@ def find_holes(
         for warning, line in external_uses(function, attributes, exempt):
             places[warning].append(location(function.code, line))
     # A program is refused if it writes to the environment, and its finalizers are in its state.
-    if has_only_programs or shared.is_harmless("os.environ") or "os.environ" in exempt:
+    if all_run_libraries or shared.is_harmless("os.environ") or "os.environ" in exempt:
         del places[ENVIRON]
-    if has_only_programs:
+    if all_run_libraries:
         del places[FINALIZE]
     yield from describe(places, {c: EXTERNAL_NAMES.intersection(c.co_names) for c in unreadable})
 
@@ -84,12 +84,12 @@ def find_order_holes(
     properties: Container[object],
     keeps_sets: bool,
     observes_sends: bool,
-    programs: Sequence[bool],
+    runs_libraries: Sequence[bool],
 ) -> Iterator[str]:
     """Yield warnings for the uses of `hash`, and of sets that get only the interpreter's order.
 
     Of the library code whose address is in `watched`, that in `executed` has run. Other library
-    code is inspected where a call names it. `programs` says which nodes are programs.
+    code is inspected where a call names it. `runs_libraries` has an entry for each node.
     For the remaining parameters, see `SetFlow`.
     """
     relevant = relevant_code(scan, executed)
@@ -97,7 +97,7 @@ def find_order_holes(
     unwatched = [entry for key, entry in scan.code.items() if key not in watched]
     callees, _ = parse_functions(library_callees(relevant, unwatched))
     places: dict[str, list[str]] = {OWN_SET: [], LIBRARY_SET: [], HASH: []}
-    if all(programs):
+    if all(runs_libraries):
         # Their verdict states that each set has one order. Warn only where the user can act on it.
         libraries = [f for f in roots if origin_of(f.namespace) is not Origin.USER]
         places[HASH] += [location(f.code, line) for f in libraries for line in sharding_uses(f)]
@@ -109,7 +109,7 @@ def find_order_holes(
         properties,
         keeps_sets,
         observes_sends,
-        follows_libraries=not any(programs),
+        follows_libraries=not any(runs_libraries),
     )
     for function, line in flow.ordered_uses(roots):
         warning = OWN_SET if origin_of(function.namespace) is Origin.USER else LIBRARY_SET

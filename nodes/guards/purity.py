@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 from roamcheck import native
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, location, origin_of
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.runtime import runtime_of
 
 from .external import (
     SUSPECT_NAMES,
@@ -59,7 +60,7 @@ class Guards:
 
     external_advice = "use self.choose, a timer, or stubs"
     history_advice = "keep it in self"
-    has_only_programs = False
+    all_run_libraries = False
 
     def __init__(
         self,
@@ -190,8 +191,7 @@ class Guards:
 
     def tolerates(self, name: str) -> bool:
         """Return whether a call of the external function `name` gets a trial."""
-        has_programs = any(getattr(kind, "_is_program", False) for kind in self.kinds)
-        return uses_process(name) and not has_programs
+        return uses_process(name)
 
     def enter(self, frame: FrameType) -> None:
         """React to a Python call, seen by the profile hook, of code that is not in `executed`.
@@ -218,10 +218,6 @@ class Guards:
     def begin_import(self, name: str) -> Callable[[], None]:
         """Prepare for the import of a new module, and return what to call after it."""
         return partial(self.shared.add_imported, name, self.shared.unchanged())
-
-    def needs_dry_run(self) -> bool:
-        """Return whether to look for further refusals before reporting one, as for programs."""
-        return False
 
     def after_call(self, where: object) -> None:
         """Raise ModelError if shared state has changed. Large state is compared periodically.
@@ -314,12 +310,9 @@ class Guards:
         from .holes import find_holes  # slow to import
 
         yield from self.observed_warnings()
-        stubs = [
-            {*getattr(kind, "stubs", ()), *getattr(kind, "_builtin_stubs", ())}
-            for kind in self.kinds
-        ]
+        stubs = [{*getattr(kind, "stubs", ()), *runtime_of(kind).stubs} for kind in self.kinds]
         exempt = set.intersection(*stubs or [set()]).union(self.trial.causes)
-        yield from find_holes(self.shared, self.executed, exempt, self.has_only_programs)
+        yield from find_holes(self.shared, self.executed, exempt, self.all_run_libraries)
 
     def doubts(self) -> Iterator[Doubt]:
         for address, (name, _) in [*EVER_CHANGED.items()]:

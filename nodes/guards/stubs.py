@@ -26,7 +26,7 @@ class Patch(NamedTuple):
 class Stubs:
     """A context manager that installs the stubs of one node class.
 
-    A `Program` has `_builtin_stubs` as well. They are part of its semantics and no assumption, so
+    Its `Runtime` may have stubs too. They are part of its semantics and no assumption, so
     they are not listed with the verdict. The class's own take precedence.
     """
 
@@ -43,7 +43,7 @@ class Stubs:
         # By the address of a standard function: itself and its replacement.
         self.standard: dict[int, tuple[Any, Any]] = {}
         self.searched: set[str] = set()  # the modules in which their aliases have patches
-        self.add({**getattr(kind, "_builtin_stubs", {}), **kind.stubs})
+        self.add({**kind.__runtime__.stubs, **kind.stubs})
 
     def __enter__(self) -> None:
         if self.standard and len(sys.modules) != len(self.searched):

@@ -61,8 +61,8 @@ def node_class_findings(
     for event, needed in (("timers", "timeout"), ("actions", "act"), ("act", "actions")):
         if event in defined and needed not in defined:
             yield Finding(f"{name} has {event}(), but no method `{needed}`; write one")
-    # A program sets its own timers, and the search for a mention would read all its libraries.
-    if "timeout" in defined and "timers" not in defined and not getattr(kind, "_is_program", False):
+    # An event loop sets its own timers, and the search for a mention would read its libraries.
+    if "timeout" in defined and "timers" not in defined and not kind.__runtime__.has_event_loop:
         yield from idle_timeout(kind, mentions)
     yield from wrong_signatures(kind, sorted(defined))
 

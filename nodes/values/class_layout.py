@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import builtins
 import types
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
 from functools import _lru_cache_wrapper
@@ -14,6 +14,7 @@ from typing import Any, NewType, TypeVar
 
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.runtime import Reader
 
 from .adapters import ADAPTERS, PLAIN, Adapter, pickle_adapter
 from .forms import OPAQUE
@@ -53,20 +54,6 @@ class ClassLayout:
     is_frozen: bool = False  # has an identity, which programs rarely depend on
     is_program: bool = False  # instances are code, such as classes, and are held by name
     is_node: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class Reader:
-    """How to compare the instances of a class and its subclasses, which are never rebuilt.
-
-    A node class lists these by class in `_readers`. They apply only to networks with such a node.
-    `read` returns the parts to compare. With `is_whole`, these are all: attributes are left out.
-    With `is_value`, sharing an instance does not differ from copying it.
-    """
-
-    read: Callable[[Any], Iterable[Any]]
-    is_whole: bool = False
-    is_value: bool = False
 
 
 def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout | None:

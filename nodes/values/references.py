@@ -14,14 +14,14 @@ from __future__ import annotations
 import logging
 import sys
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass
 from enum import Enum, Flag
 from functools import _lru_cache_wrapper
 from importlib import import_module
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
-from typing import Any, Protocol
+from typing import Any
 
 from roamcheck.nodes.analysis.definitions import reachable
 from roamcheck.nodes.analysis.origins import (
@@ -32,8 +32,9 @@ from roamcheck.nodes.analysis.origins import (
     module_origin,
 )
 from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.runtime import Hashes, Reader, Runtime
 
-from .class_layout import ClassLayout, Reader, class_layout, is_native, reader_layout
+from .class_layout import ClassLayout, class_layout, is_native, reader_layout
 from .forms import ENUM, MAPPING, OPAQUE, REFERENCE, SEQUENCE, SET, Term, UnsupportedState, digest
 from .identity import SCALARS, canonical, is_standard
 
@@ -49,16 +50,6 @@ class FunctionCode:
 
     code: CodeType
     namespace: dict[str, Any]
-
-
-class Hashes(Protocol):
-    """Keeps the order of sets equal in all copies of a node. A node class names it in `_hashes`."""
-
-    twins: dict[type, type]  # grows when a set shows another class whose hash must be replaced
-
-    def has_fixed_order(self, members: Sequence[Any]) -> bool: ...
-
-    def applied(self, loop: object) -> AbstractContextManager[None]: ...
 
 
 class References:
@@ -209,13 +200,15 @@ class References:
                 self._namespaces[id(item.__globals__)] = item.__globals__
                 self._add_code("", item.__code__, item.__globals__)
         for item in items:
-            if isinstance(item, type) and issubclass(item, Node) and item._is_program:
-                self._add_hooks(item)
+            if isinstance(item, type) and issubclass(item, Node):
+                self._add_runtime(item.__runtime__)
 
-    def _add_hooks(self, program: Any) -> None:
-        self.readers.update(program._readers)
-        self.uncollected = program._uncollected
-        self.hashes = self.hashes or program._hashes(self)
+    def _add_runtime(self, runtime: Runtime) -> None:
+        self.readers.update(runtime.readers)
+        if runtime.is_opaque:
+            self.uncollected = runtime.uncollected
+        if self.hashes is None and runtime.hashes is not None:
+            self.hashes = runtime.hashes(self)
 
     def _enum_term(self, member: Enum) -> Term:
         """Return a member's term: by name, or by value for flags. None if neither identifies it."""

@@ -14,7 +14,12 @@ from logging import Logger
 from types import AsyncGeneratorType, CoroutineType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.diagnosis.growth import GrownPart, is_rising, per_round
+from roamcheck.checker.core.diagnosis.growth import (
+    GrownPart,
+    RuntimeDiagnosis,
+    is_rising,
+    per_round,
+)
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
 from roamcheck.programs.runtime.clock import Clock
 from roamcheck.programs.runtime.clock_readings import ClockReading
@@ -55,6 +60,16 @@ class Place(NamedTuple):
 
 TASKS = Place(False, "number of tasks in {}")
 CLOCK = Place(False, "clock of {}")
+
+
+class ProgramDiagnosis(RuntimeDiagnosis):
+    timer_advice = ("set patient = True in its program",)
+
+    def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
+        return grown_in_program(name, snapshots, rounds)
+
+    def may_overlap(self, snapshot: Any) -> bool:
+        return bool(snapshot.restore().overlaps)
 
 
 def grown_in_program(node: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:

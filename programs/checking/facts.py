@@ -9,15 +9,17 @@ from functools import cache
 from importlib import metadata
 from typing import Any
 
+from roamcheck.checker.core.networks.assumptions import RuntimeFacts
 from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.model.classes.lowering import BUILT_PROGRAMS, ClassNodes
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.programs.runtime.settings import Settings
 
+from .nodes import BUILT_PROGRAMS, ProgramNodes
 
-class ProgramFacts:
+
+class ProgramFacts(RuntimeFacts):
     """The facts about one network. Raises ModelError if its programs cannot be built."""
 
     def __init__(self, network: Network) -> None:
@@ -25,12 +27,12 @@ class ProgramFacts:
             (name, node)
             for nodes in network.initial_nodes()
             for name, node in nodes.items()
-            if isinstance(node, Blueprint) and node.kind._is_program
+            if isinstance(node, Blueprint) and node.kind.__runtime__.has_event_loop
         ]
         self.is_timed = network.latency is not None
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
-            ClassNodes(network, merges_dicts=False).initial_states  # noqa: B018
+            ProgramNodes(network, merges_dicts=False).initial_states  # noqa: B018
         built = [(name, BUILT_PROGRAMS[node][name]) for name, node in blueprints]
         self.settings: list[tuple[str, Settings]] = [(name, each.settings) for name, each in built]
         self.by_history = {  # the class that could not be read, by node

@@ -87,7 +87,7 @@ class ProgramLockstep(NetworkLockstep):
             return super().run(budget, max_length)
 
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
-        if not live.kind._is_program:
+        if not live.kind.__runtime__.is_opaque:
             return super().compare_object(name, live, snapshot)
         definition = live.live.definition
         inputs = inputs_of(live.history)

@@ -22,6 +22,7 @@ from types import FrameType
 from typing import Any, Protocol
 
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.runtime import runtime_of
 
 SECOND = 1_000_000_000  # times are whole nanoseconds
 MICROSECOND = 1_000
@@ -84,7 +85,7 @@ def caller() -> FrameType:
 
 def note_use_of_class() -> None:
     program = getattr(CURRENT.get(), "node", None)
-    loop = getattr(program, "_loop", None) if getattr(program, "_is_program", False) else None
+    loop = getattr(program, "_loop", None) if runtime_of(type(program)).has_event_loop else None
     if loop is not None and not module_of(sys._getframe(2)).startswith(INDIFFERENT):
         loop.clock.need_plainer()
 

@@ -22,10 +22,11 @@ from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import ALIASES, Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
+from roamcheck.nodes.runtime import runtime_of
 
 from .detection import prepare
 from .environment import INSTALLATION_MODULES
-from .object_ids import ID_STUB, recording_addresses
+from .object_ids import ID_STUB
 from .obstacles import SUGGESTED_STUBS, Obstacle, report, suggested_stub
 from .refusals import BLOCKING, EVENTS, FUNCTIONS, REAL_SOCKET, RUNNING, refuse, stop
 from .sockets import STAND_INS
@@ -43,7 +44,7 @@ class ProgramGuards(Guards):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.has_only_programs = all(getattr(kind, "_is_program", False) for kind in self.kinds)
+        self.all_run_libraries = all(runtime_of(kind).runs_libraries for kind in self.kinds)
         self.declared = self.shared.harmless  # a dry run adds to those of `shared`
         self.obstacles: dict[object, Obstacle] = {}
         self.missing_stubs: list[tuple[Stubs, str]] = []
@@ -84,6 +85,9 @@ class ProgramGuards(Guards):
             stop(Obstacle(f"{call}: all nodes share the environment", harmless=ALIASES[name]))
         stop(Obstacle(f"{call}, whose result varies: add {path!r} to its stubs"))
 
+    def tolerates(self, name: str) -> bool:
+        return False
+
     def enter(self, frame: FrameType) -> None:
         prepare(frame)
         if RUNNING.effects is None:
@@ -105,8 +109,6 @@ class ProgramGuards(Guards):
         return outside.close
 
     # ---- addresses -------------------------------------------------------------------------------
-
-    recording_addresses = staticmethod(recording_addresses)
 
     def refuse_addresses(self, definition: Any, places: Mapping[int, str], result: str) -> None:
         """Raise ModelError if the text of a step's result has one of the recorded addresses."""

@@ -1,6 +1,6 @@
 """Reads the state of the C objects that asyncio programs hold: tasks, futures and their helpers.
 
-`Program._readers` is `READERS`, so they apply to networks with a program and to no others. None of
+`ProgramRuntime` lists `READERS`, so they apply to networks with a program and to no others. None of
 these objects can be rebuilt, so a program is restored by running its inputs again.
 """
 
@@ -16,7 +16,7 @@ from contextvars import Context, ContextVar, Token
 from types import GenericAlias
 from typing import Any
 
-from roamcheck.nodes.values.class_layout import Reader
+from roamcheck.nodes.runtime import Reader
 from roamcheck.nodes.values.interpreter import WORD, read_bytes
 
 from .clock import Clock

@@ -25,7 +25,7 @@ def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, 
         spec.name: value.node
         for spec, value in zip(model.layout.slots, state, strict=True)
         if isinstance(value, NodeState) and (value.up or not only_up)
-        if isinstance(value.node, MergedSnapshot) and value.node.kind._is_program
+        if isinstance(value.node, MergedSnapshot) and value.node.kind.__runtime__.has_event_loop
     }
 
 

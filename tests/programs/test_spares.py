@@ -9,8 +9,8 @@ from roamcheck import Network, Program, check
 from roamcheck.checker.core.loading.watchdog import WatchedBlock, sample
 from roamcheck.model.classes.calls import ScriptedCall
 from roamcheck.model.classes.live import LiveNode
-from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.programs.checking.nodes import ProgramNodes
 from roamcheck.programs.runtime import discarded
 
 
@@ -43,7 +43,7 @@ class Littering(Program):
 
 
 def started(program):
-    nodes = ClassNodes(Network({"p": program}), merges_dicts=False)
+    nodes = ProgramNodes(Network({"p": program}), merges_dicts=False)
     (result,) = nodes.table.react(nodes.initial_states[0]["p"], HandlerCall("p", "start"))
     return nodes.table, result.state
 
@@ -153,7 +153,7 @@ class Sampled(Program):
 
 
 def test_the_watchdog_keeps_no_variable_of_a_program_alive():
-    definition = ClassNodes(Network({"p": Sampled()}), merges_dicts=False).define("p", Sampled())
+    definition = ProgramNodes(Network({"p": Sampled()}), merges_dicts=False).define("p", Sampled())
     live = LiveNode(definition, uses_stubs=True)
     live.handle(HandlerCall("p", "start"))
     assert SAMPLES[-1]

@@ -19,9 +19,9 @@ from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.programs.checking.facts import ProgramFacts
+from roamcheck.programs.checking.nodes import ProgramNodes
 from roamcheck.programs.runtime.describe import bytes_text
 from roamcheck.server.broker import Client
 from roamcheck.server.broker.service import BrokerService
@@ -287,9 +287,9 @@ def test_the_assumption_about_hang_ups_needs_a_stream_server(exchange):
 @pytest.mark.integration
 def test_a_build_during_the_search_does_not_hide_what_the_search_finds():
     network = echo(gives_up=False)
-    searching = ClassNodes(network, merges_dicts=False)
+    searching = ProgramNodes(network, merges_dicts=False)
     assert searching.initial_states
-    assert ClassNodes(network, merges_dicts=False).initial_states
+    assert ProgramNodes(network, merges_dicts=False).initial_states
     searching.table.stream_servers.add("server")
     searching.table.by_history["client"] = "Parser"
     facts = ProgramFacts(network)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
@@ -22,6 +21,7 @@ from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.interface import Model
+from roamcheck.model.network import network_runtime
 
 from .lockstep import MAX_LENGTH, SEED, Claims, Lockstep
 from .network_lockstep import NetworkLockstep
@@ -126,9 +126,5 @@ def lockstep_for(
     # New tables are still filled from the search's frozen nodes and memoized handler calls.
     tables = MemoTables(model) if search is None else search
     memos = PredicateMemos(tables.values) if search is None else search.predicates
-    kind: Callable[..., Lockstep] = NetworkLockstep
-    if builder.system.network.has_programs():
-        from roamcheck.programs.checking.lockstep import ProgramLockstep  # imports asyncio
-
-        kind = ProgramLockstep
+    kind = network_runtime(builder.system.network).subclass(NetworkLockstep)
     return kind(builder.executor(Random(SEED)), tables, memos, claims, builder.compiler)

@@ -26,13 +26,14 @@ from roamcheck.checker.core.results.replay import Execution, execute_step
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.verdicts.diagnosis import GrowingCycle
+from roamcheck.checker.core.wording.changes import state_runtime
 from roamcheck.model.interface import Disabled, Model, Slot, State, fire
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.values.identity import identity, is_same
 
 from .deadline import Deadline, OutOfTime
-from .growth import GrownPart
+from .growth import GrownPart, RuntimeDiagnosis
 from .parts import Parts, message_kind
 from .sizes import fault_of
 
@@ -42,7 +43,7 @@ MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
 FIRST_ROUNDS = 12
 MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
-PROGRAM_ROUNDS = 128  # in place of that, since each step of a program costs milliseconds
+OPAQUE_ROUNDS = 128  # in place of that, since each step of an opaque node costs milliseconds
 MIN_ROUNDS = 100  # fewer are no evidence, unless the state has become too large to go on
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
 STEPS_PER_SIZE_TEST = 4  # measuring is slow
@@ -99,6 +100,8 @@ class BriefPresenter(NodePresenter):
     def headline(self, step: TraceStep) -> str:
         if step.action == "act" and not isinstance(step.message, str):
             return f"{step.arguments['node']} performs action {message_kind(step.consumed)}"
+        if step.action.startswith("timeout"):  # the runtime may know which timer it is
+            return state_runtime(step.before).subclass(NodePresenter)().headline(step)
         return super().headline(step)
 
 
@@ -285,7 +288,7 @@ class CycleSearch:
             # This has its own allowance, so that the sample runs cannot leave it without steps.
             granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
             allowance = replace(self.budget, steps=granted)
-            most = PROGRAM_ROUNDS if self.network.has_programs() else MAX_ROUNDS
+            most = OPAQUE_ROUNDS if network_runtime(self.network).is_opaque else MAX_ROUNDS
             try:
                 goes_on = self.pump(candidate.steps, states, most, allowance)
             except OutOfSteps:
@@ -358,8 +361,7 @@ class CycleSearch:
             fixes.append("bound it in the model")
         elif "timeout" in actions:
             fixes.append("limit the retries or rounds of the timer")
-            if self.network.has_programs():
-                fixes.append("set patient = True in its program")
+            fixes += network_runtime(self.network).subclass(RuntimeDiagnosis).timer_advice
         else:
             fixes.append("limit what is sent")
         if has_move and self.network.at_most == ALL:

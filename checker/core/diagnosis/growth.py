@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import Any
 
 from roamcheck.model.interface import Slot
 
@@ -15,6 +16,20 @@ class GrownPart:
     adds: str | None = None  # in each round
     queue: Slot | None = None  # its slot, if it is a queue that got longer
     advice: str | None = None  # if this kind of part has fixes of its own
+
+
+class RuntimeDiagnosis:
+    """What a `Runtime` can tell about the growth of its nodes, given their snapshots."""
+
+    timer_advice: Sequence[str] = ()  # further ways to keep a timer from filling a queue
+
+    def grown(self, name: str, snapshots: Sequence[Any], rounds: int) -> GrownPart | None:
+        """Return what grew over three states of an opaque node, which are `rounds` apart."""
+        return None
+
+    def may_overlap(self, snapshot: Any) -> bool:
+        """Return whether an input may reach the node while it is busy with another."""
+        return False
 
 
 def is_rising(numbers: Sequence[float]) -> bool:

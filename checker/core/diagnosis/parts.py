@@ -14,6 +14,7 @@ from typing import Any
 
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.trace import live_node
+from roamcheck.checker.core.wording.changes import slot_runtime
 from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.interface import Model, Slot, State
@@ -22,7 +23,7 @@ from roamcheck.nodes.segments import Segment
 from roamcheck.nodes.values.identity import attributes, identity
 from roamcheck.nodes.values.snapshot import is_snapshot, unpack
 
-from .growth import GrownPart, is_rising, per_round
+from .growth import GrownPart, RuntimeDiagnosis, is_rising, per_round
 
 NUMBER = re.compile(r"\d+(?:\.\d+)?")
 MAX_KINDS_NAMED = 3
@@ -81,10 +82,9 @@ class Parts:
         if slot in self.queues and is_rising([*map(len, values)]):
             yield GrownPart(name, added_messages(values, rounds), slot)
             return
-        if is_program(values[-1]):
-            from roamcheck.programs.checking.diagnosis import grown_in_program  # imports asyncio
-
-            yield from filter(None, [grown_in_program(label, [v.node for v in values], rounds)])
+        if (runtime := slot_runtime(values[-1])).is_opaque:
+            diagnosis = runtime.subclass(RuntimeDiagnosis)()
+            yield from filter(None, [diagnosis.grown(label, [v.node for v in values], rounds)])
             return
         texts = [self.texts(slot, value) for value in values]
         for attribute in texts[-1]:
@@ -96,11 +96,6 @@ class Parts:
                 yield GrownPart(f"attribute {attribute} of {label}", added_amount(live, rounds))
             else:
                 yield GrownPart(f"content of a message in {label}" if slot in self.queues else name)
-
-
-def is_program(value: object) -> bool:
-    """Return whether the value of a slot is a `Program`."""
-    return isinstance(value, NodeState) and is_snapshot(value.node) and value.node.kind._is_program
 
 
 def attribute_texts(node: Any) -> dict[str, str]:

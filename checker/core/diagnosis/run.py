@@ -22,6 +22,7 @@ from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, limit_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
+from roamcheck.model.network import network_runtime
 from roamcheck.nodes.errors import RoamcheckError
 
 from .deadline import Deadline, OutOfTime
@@ -42,7 +43,7 @@ EFFORT_PER_STATE = 5
 MIN_EFFORT = 2_000
 MAX_EFFORT = 20_000
 NOTE_EFFORT = 4_000  # less, because the search may yet finish
-PROGRAM_EFFORT = 4_000  # at most, since each step of a program costs milliseconds
+OPAQUE_EFFORT = 4_000  # at most, since each step of an opaque node costs milliseconds
 MIN_SAMPLE_STEPS = 4_000
 
 
@@ -57,8 +58,8 @@ def diagnose(
     from .cycles import Budget, CycleSearch
     from .sizes import CountingBuilder, count_states, factors
 
-    if system.network.has_programs():
-        max_effort = min(max_effort, PROGRAM_EFFORT)
+    if network_runtime(system.network).is_opaque:
+        max_effort = min(max_effort, OPAQUE_EFFORT)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
     budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)

@@ -14,6 +14,7 @@ from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.verdicts.diagnosis import Factor
 from roamcheck.checker.core.verdicts.verdict import StepFailed
+from roamcheck.checker.core.wording.changes import slot_runtime
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.model.compiler.faults.ticks import model_tick
@@ -23,7 +24,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
 
 from .deadline import Deadline
-from .parts import is_program
+from .growth import RuntimeDiagnosis
 
 # The keywords of `Network` whose steps have an action of their own. Other faults name their budget.
 KEYWORDS = {
@@ -102,18 +103,18 @@ def count_states(
             by_depth=search.levels[1:],
             faults=sorted({*filter(None, map(fault_of, steps))}),
             clocks=None if without else clock_factor(search),
-            overlapping=overlapping_programs(model),
+            overlapping=overlapping_nodes(model),
         )
 
     return builder.with_model(count)
 
 
-def overlapping_programs(model: Model) -> tuple[str, ...]:
-    values: Any = model.initial_states[0]
+def overlapping_nodes(model: Model) -> tuple[str, ...]:
     return tuple(
         spec.name
-        for spec, value in zip(model.layout.slots, values, strict=True)
-        if is_program(value) and value.node.restore().overlaps
+        for spec, value in zip(model.layout.slots, model.initial_states[0], strict=True)
+        if isinstance(value, NodeState)
+        if slot_runtime(value).subclass(RuntimeDiagnosis)().may_overlap(value.node)
     )
 
 

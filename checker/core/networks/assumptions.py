@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most
 from roamcheck.model.compiler.faults.registry import assumed_faults
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.runtime import runtime_of
 
 STORED_CHANNELS = re.compile(r"order=(\w+), losses=(.+), duplicates=(.+), early=(\w+)")
 STORED_NOUNS = (
@@ -21,8 +23,22 @@ STORED_NOUNS = (
 )
 
 
+class RuntimeFacts:
+    """What a `Runtime` adds to the heading of a network's verdicts, and to their JSON."""
+
+    def __init__(self, network: Network) -> None:
+        """Gather the facts, which may run the user's code. Raises ModelError."""
+
+    def lines(self) -> Iterable[str]:
+        return ()
+
+    def to_json(self) -> dict[str, Any]:
+        return {}
+
+
 def assumed(net: Network, learned: Learned) -> Iterator[str]:
     """Yield a phrase for each assumption of a valid network."""
+    runtime = network_runtime(net)
     yield from link_assumptions(net)
     yield from assumed_faults(net, learned)
     if net.world == "ideal":
@@ -33,10 +49,9 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
     if net.latency is None and has_timeouts(net):
         early = at_most(net.early_timeouts, "early timeout", "early timeouts")
         yield early if net.early_timeouts else "peer timers never fire early"
-    elif net.latency is None and net.early_timeouts and net.has_programs():
+    elif net.latency is None and net.early_timeouts and runtime.has_event_loop:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
-    if net.has_programs():
-        yield "one iteration order of each set in a program"
+    yield from runtime.assumptions
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "optional move", "optional moves")
 
@@ -76,5 +91,5 @@ def link_assumptions(net: Network) -> Iterator[str]:
 def has_timeouts(net: Network) -> bool:
     nodes = (node for nodes in net.initial_nodes() for node in nodes.values())
     kinds = (node.kind if isinstance(node, Blueprint) else type(node) for node in nodes)
-    # A program has no timers for peers. Its heading says whether it is `patient`.
-    return any(has_method(k, "timeout") and not getattr(k, "_is_program", False) for k in kinds)
+    # An event loop has no timers for peers.
+    return any(has_method(k, "timeout") and not runtime_of(k).has_event_loop for k in kinds)

@@ -38,8 +38,8 @@ class BuildableNetwork(System):
         """The unit in which the model counts time; None if it is not timed."""
         return None if self.network.latency is None else scale_of(self.network, self.learned)
 
-    def refuse_programs(self, feature: str, advice: str) -> None:
+    def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
         for blueprint in self.network.blueprints():
-            if blueprint.kind._is_program:
-                name = blueprint.kind.__name__
-                raise UsageError(f"{feature} cannot take a Program, such as {name}: {advice}")
+            if (runtime := blueprint.kind.__runtime__).is_opaque:
+                example = f"a {runtime.name}, such as {blueprint.kind.__name__}"
+                raise UsageError(f"{feature} cannot take {example}: {advice}")

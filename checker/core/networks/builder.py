@@ -37,7 +37,7 @@ from roamcheck.model.compiler.properties import (
 )
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.model.step_properties import StepChecks
 from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.errors import (
@@ -53,7 +53,6 @@ from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.values.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
-from roamcheck.programs.checking.dry_run import dry_run
 
 from .buildable import BuildableNetwork
 from .review import NetworkReview
@@ -126,19 +125,19 @@ class NetworkBuilder(ModelBuilder):
                     self.recorder.stop_monitoring()
 
     def without_resource_warnings(self) -> AbstractContextManager[object]:
-        """Silence the streams that programs leave unclosed, which any collection may find.
+        """Silence the streams that libraries leave unclosed, which any collection may find.
 
-        Each copy of a program would warn again, and fail a test that runs with `-W error`.
+        Each copy of a node would warn again, and fail a test that runs with `-W error`.
         """
-        if not self.system.network.has_programs():
+        if not network_runtime(self.system.network).runs_libraries:
             return nullcontext()
         return catch_warnings(action="ignore", category=ResourceWarning)
 
     def raise_all_refusals(self) -> None:
-        """If a program was refused, raise a ModelError that also lists its other obstacles."""
-        guards: Any = self.class_nodes and self.class_nodes.guards
-        if guards and guards.needs_dry_run():
-            raise ModelError(dry_run(guards, lambda: self.build()[0], self.learn)) from None
+        """Raise a ModelError that also lists the user's next errors, if those can be found."""
+        nodes = self.class_nodes
+        if nodes is not None and (text := nodes.all_refusals(lambda: self.build()[0], self.learn)):
+            raise ModelError(text) from None
 
     def learn(self, reason: RebuildModel) -> None:
         """Replace the system by one whose model will not raise `reason` again."""
@@ -199,10 +198,10 @@ class NetworkBuilder(ModelBuilder):
             compiler = self.make_compiler(system.network, system.learned)
             compiler.reactions = self.reactions
             return compiler
-        from roamcheck.model.classes.lowering import ClassNodes, Lowering  # slow to import
+        from roamcheck.model.classes.lowering import Lowering, class_nodes  # slow to import
 
         if self.class_nodes is None:
-            self.class_nodes = ClassNodes(system.network, system.merges_dicts)
+            self.class_nodes = class_nodes(system.network, system.merges_dicts)
         self.lowering = Lowering(self.class_nodes, system.learned, system.excluded_failures)
         return self.make_compiler(self.lowering.network, system.learned, self.lowering.views)
 
@@ -250,8 +249,8 @@ class NetworkBuilder(ModelBuilder):
 
     def allow_widening(self) -> None:
         network = self.system.network
-        # A program reads its clock, so the ticks must be real.
-        if network.latency is not None and not network.has_programs():
+        # An event loop reads its clock, so the ticks must be real.
+        if network.latency is not None and not network_runtime(network).has_event_loop:
             self.system = self.system.with_learned(Learned(may_widen=True))
 
     def record_reach(self) -> None:

@@ -21,7 +21,7 @@ from roamcheck.checker.core.traces import network_reader
 from roamcheck.checker.core.traces.recording import Recording
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import Pairing
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.network import ALL, Network, network_runtime
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.analysis.origins import is_source_name, top_level
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -100,7 +100,7 @@ def load_network_recording(
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
     # Programs hold objects from their libraries' caches, such as a parsed URL. Those fill in lazy
     # attributes during a search, so exact digests depend on what the process has run before.
-    if system.network.has_programs() and not is_edited(variants[0], recording):
+    if network_runtime(system.network).runs_libraries and not is_edited(variants[0], recording):
         recording = replace(recording, accepts_portable=True)
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
     system = next(matching, variants[0])

@@ -27,19 +27,18 @@ from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.properties import declared_properties, lambda_location
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.interface import Model, PropertyKind
-from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network
+from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network, network_runtime
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 from roamcheck.nodes.values.snapshot import Snapshot
 
 from .alternatives import alternative_keywords
-from .assumptions import assumed
+from .assumptions import RuntimeFacts, assumed
 from .buildable import BuildableNetwork
 from .builder import NetworkBuilder
 
 if TYPE_CHECKING:
     from roamcheck.model.runtime.log import NodeConfig
-    from roamcheck.programs.checking.facts import ProgramFacts
 
 LOG_MANIFEST = "network.json"
 UNNAMED = "network"
@@ -97,7 +96,7 @@ class NetworkSystem(BuildableNetwork):
         """Return the names in `stubs`, `ignore` and `harmless`, which are taken on trust."""
         kinds = {blueprint.kind for blueprint in self.network.blueprints()}
         declared: dict[str, list[Any]] = {
-            "stubs": [own_stubs(kind) for kind in kinds],
+            "stubs": [kind.stubs for kind in kinds],
             "ignore": [kind.ignore for kind in kinds],
             "harmless": [self.network.harmless],
         }
@@ -131,20 +130,17 @@ class NetworkSystem(BuildableNetwork):
             f"unchecked assumption, {key}: {', '.join(names)}"
             for key, names in self.unchecked_assumptions().items()
         ]
-        programs = () if (facts := self.program_facts()) is None else facts.lines()
-        return [call, *self.fault_model_lines(), *programs, *unchecked]
+        facts = self.runtime_facts()
+        return [call, *self.fault_model_lines(), *facts.lines(), *unchecked]
 
     def describe(self) -> dict[str, Any]:
-        facts = self.program_facts()
-        return super().describe() | ({} if facts is None else json_value(facts.to_json()))
+        facts: dict[str, Any] = json_value(self.runtime_facts().to_json())
+        return super().describe() | facts
 
-    def program_facts(self) -> ProgramFacts | None:
-        if not self.network.has_programs():
-            return None
-        from roamcheck.programs.checking.facts import ProgramFacts  # it imports asyncio
-
-        with self.imports():
-            return ProgramFacts(self.network)
+    def runtime_facts(self) -> RuntimeFacts:
+        kind = network_runtime(self.network).subclass(RuntimeFacts)
+        with nullcontext() if kind is RuntimeFacts else self.imports():
+            return kind(self.network)
 
     def symmetry_notes(self) -> list[str]:
         if not self.network.symmetric or not self.symmetry_obstacle:
@@ -197,7 +193,7 @@ class NetworkSystem(BuildableNetwork):
 
     def on_sockets(self) -> Self:
         advice = "it runs by itself and writes no log; use `check` or `search`"
-        self.refuse_programs("`run`, `serve` or `validate`", advice)
+        self.refuse_opaque_nodes("`run`, `serve` or `validate`", advice)
         return self.without_capacity().assuming(world="real")
 
     # ---- roles -----------------------------------------------------------------------------------
@@ -211,13 +207,14 @@ class NetworkSystem(BuildableNetwork):
             yield
 
     def builder(self) -> NetworkBuilder:
-        if self.network.symmetric:  # a program may keep a node's name anywhere, even in its bytes
-            self.refuse_programs("symmetric=", "remove it from the Network")
+        if self.network.symmetric:  # an opaque node may keep a name anywhere, even in its bytes
+            self.refuse_opaque_nodes("symmetric=", "remove it from the Network")
         return NetworkBuilder(self)
 
     @property
     def presenter(self) -> NodePresenter:
-        return NodePresenter(self.network.describe, self.imports, network=self.network)
+        kind = network_runtime(self.network).subclass(NodePresenter)
+        return kind(self.network.describe, self.imports, network=self.network)
 
     @property
     def trace_files(self) -> TraceFiles:
@@ -350,15 +347,6 @@ class NetworkDeployment(Deployment):
         for keywords in alternative_keywords(self.system.network):
             changes = (f"{name} = {json_setting(name, value)}" for name, value in keywords.items())
             yield " and ".join(changes), self.system.assuming(**keywords)
-
-
-def own_stubs(kind: Any) -> Any:
-    """Return a class's `stubs`, without those that every program has."""
-    if not kind._is_program or not isinstance(kind.stubs, Mapping):
-        return kind.stubs
-    from roamcheck.programs.program import Program
-
-    return [path for path, stub in kind.stubs.items() if Program.stubs.get(path) is not stub]
 
 
 def listed(values: Mapping[str, Any]) -> str:

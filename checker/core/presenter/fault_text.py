@@ -25,7 +25,7 @@ from roamcheck.checker.core.traces.fates import (
 )
 from roamcheck.checker.core.traces.links import ConnectionEnd, LinkSlots
 from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange, display_value, is_program
+from roamcheck.checker.core.wording.changes import SlotChange, display_value, slot_runtime
 from roamcheck.model.compiler import channels
 from roamcheck.model.compiler.channels import Ended, Opening, Timed
 from roamcheck.model.compiler.dialling import DIALLED, Dial, Request, sends_of
@@ -162,39 +162,6 @@ def handshake_headline(step: TraceStep) -> str | None:
     }.get(step.consumed.kind)
 
 
-def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator[SlotChange]:
-    """Yield the dials, datagrams and closes that a program begins. Later steps complete them."""
-    was, now = ([dial for request in queue for dial in sends_of(request)] for queue in (old, new))
-    if (served := served_request(step)) in was:
-        was.remove(served)
-
-    def change(dial: Any, names: ConnectionNames) -> SlotChange:
-        if isinstance(dial, Close):
-            name = names.name(node, dial.other, dial.connection or 0)
-            return SlotChange(node, f"begins to close connection {name} to {dial.other}")
-        if dial.segment.kind == "connect":
-            return SlotChange(node, f"begins to dial {dial.other}:{dial.segment.target}")
-        text = step.presenter.format_message(dial.segment)
-        return SlotChange(f"{node}→{dial.other}", f"+ {text}")
-
-    # A request may give way to an equal one, for a new connection that has the same number.
-    earlier = [(dial, change(dial, step.names_before)) for dial in was]
-    for dial in now:
-        if (entry := (dial, change(dial, step.names_after))) in earlier:
-            earlier.remove(entry)
-        else:
-            yield entry[1]
-
-
-def pending_requests(queue: Any, show: Callable[[Any], str]) -> Iterator[str]:
-    """Yield what a node has asked of a network with programs, and is yet to happen."""
-    for dial in (dial for request in queue for dial in sends_of(request)):
-        if isinstance(dial, Post):
-            yield f"for {dial.other}: {show(dial.segment)}"
-        else:
-            yield f"for {dial.other}: {'close' if isinstance(dial, Close) else 'connect'}"
-
-
 def is_one_way(step: TraceStep) -> bool:
     return step.arguments["one_way"] == "True"
 
@@ -276,10 +243,6 @@ def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[
     Each change has the raw text for JSON and this wording for display.
     """
     node = slot.removeprefix("links of ")
-    slots = zip(step.model.layout.slots, step.before, strict=True)
-    if any(spec.name == node and is_program(value) for spec, value in slots):
-        yield from program_requests(step, node, old, new)
-        return
 
     def show(names: ConnectionNames, request: Request) -> str:
         return ", ".join(dial_text(names, node, dial) for dial in sends_of(request))
@@ -307,8 +270,8 @@ def dial_text(names: ConnectionNames, node: str, dial: Dial) -> str:
 
 
 def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
-    """Return when each timer of a node fires, in timed mode. A program's tasks tell of its own."""
-    if (tick := model_tick(model)) is None or is_program(node):
+    """Return when each timer of a node fires, in timed mode. Tasks tell of their own."""
+    if (tick := model_tick(model)) is None or slot_runtime(node).has_event_loop:
         return {}
     # A clock counts the ticks until the timer may and must fire. `tick` is in microseconds.
     return {

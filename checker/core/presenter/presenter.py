@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
 from dataclasses import dataclass, field, replace
 from io import StringIO
@@ -13,7 +13,7 @@ from roamcheck.checker.core.traces import fates
 from roamcheck.checker.core.traces.elapsed import is_tick
 from roamcheck.checker.core.traces.histories import history_slots
 from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, has_programs
+from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.core.verdicts.failures import INDENT, summarize
 from roamcheck.checker.core.wording.changes import (
     SlotChange,
@@ -21,7 +21,6 @@ from roamcheck.checker.core.wording.changes import (
     diff_queue,
     diff_values,
     display_value,
-    is_program,
 )
 from roamcheck.checker.core.wording.readable import fold, node_attributes, readable
 from roamcheck.model.compiler.budget import FaultBudget, NetworkBudget, key_label
@@ -37,9 +36,9 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.identity import index_of, is_same
 from roamcheck.nodes.values.snapshot import Snapshot, unpack
-from roamcheck.programs.wording.replies import stray_reply_notes
 
 from . import fault_text
+from .replies import stray_reply_notes
 
 # Bookkeeping that the headlines or `fault_text` already cover.
 HIDDEN_SLOTS = (
@@ -71,12 +70,6 @@ EVENTS = {  # by action: the handler whose last argument the step consumes
 
 def has_class_nodes(state: State) -> bool:
     return any(isinstance(v, NodeState) and isinstance(v.node, Snapshot) for v in state)
-
-
-def is_program_timeout(step: TraceStep) -> bool:
-    if EVENTS.get(step.action) != "timeout" or step.step.serves is None:
-        return False
-    return is_program(step.before[step.step.serves])
 
 
 def node_lines(node: Any) -> list[str]:
@@ -118,21 +111,13 @@ class NodePresenter(Presenter):
 
     def description(self, message: Any) -> str | None:
         if self.describe is None:
-            return self.segment_text(message)
+            return None
         try:
             with self.imports(), redirect_stdout(StringIO()):  # a print would corrupt exports
                 text = self.describe(unpack(message))
-                return self.segment_text(message) if text is None else str(text)
+                return None if text is None else str(text)
         except (Exception, SystemExit) as error:  # must not cost the user a counterexample
             return f"{display_value(message)} (describe raised {summarize(error)})"
-
-    def segment_text(self, message: Any) -> str | None:
-        """Describe what a program has sent; return None for any other message."""
-        if self.network is None or not self.network.has_programs():
-            return None
-        from roamcheck.programs.runtime.describe import segment_text
-
-        return segment_text(message)
 
     def failed_input(self, step: Step, before: State, error: Exception) -> Any:
         """Return the input of the handler that raised, if the step's headline can name it."""
@@ -149,21 +134,6 @@ class NodePresenter(Presenter):
         # `describe`, the trace shows the whole call of a delivery or timeout instead.
         has_classes = has_class_nodes(before)
         return call.arguments[-1] if has_classes or self.describe or step.action == "act" else None
-
-    def failed_headline(self, step: TraceStep) -> str | None:
-        """A program's author has never seen its handlers, so their calls would say nothing."""
-        call = step.error.source if isinstance(step.error, HandlerError) else None
-        if not isinstance(call, HandlerCall):
-            return None
-        node = self.nodes(step.model, step.before).get(call.name)
-        if not isinstance(node, Snapshot) or not node.kind._is_program:
-            return None
-        if step.action == "notice":
-            return self.headline(step)
-        if call.event == "receive":
-            sender, segment = call.arguments
-            return f"{call.name} receives {self.format_message(segment)} from {sender}"
-        return f"{call.name} {'restarts' if step.action == 'restart' else 'starts'}"
 
     def message(self, step: Step, before: State) -> Any:
         """Return the message or timer that an enabled step consumes, or None."""
@@ -197,11 +167,6 @@ class NodePresenter(Presenter):
             text := fault_text.fault_headline(step)
         ):
             return text
-        if is_program_timeout(step):
-            from roamcheck.programs.wording.steps import timeout_headline  # it imports asyncio
-
-            with self.rerunning():
-                return timeout_headline(step)
         arguments = step.arguments
         consumed_slot = step.step.footprint.takes
         show = self.format_message if "from" in arguments else self.show
@@ -243,28 +208,6 @@ class NodePresenter(Presenter):
 
         with self.rerunning():
             return [*step_choices(step)]
-
-    def task_changes(self, step: TraceStep) -> list[SlotChange]:
-        if not has_programs(step.before):
-            return []
-        from roamcheck.programs.wording.steps import task_changes
-
-        with self.rerunning():
-            return [*task_changes(step)]
-
-    def timer_label(self, step: TraceStep) -> str:
-        from roamcheck.programs.wording.steps import timeout_badge
-
-        with self.rerunning():
-            return timeout_badge(step)
-
-    def tasks(self, trace: Trace, position: int) -> Sequence[Mapping[str, Any]]:
-        if not trace.has_programs:
-            return ()
-        from roamcheck.programs.wording.steps import wait_records
-
-        with self.rerunning():
-            return [*wait_records(trace, position)]
 
     def differences(self, step: TraceStep) -> list[SlotChange]:
         """Return the changes of nodes first, then those of channels and other slots."""
@@ -308,20 +251,27 @@ class NodePresenter(Presenter):
         show = self.format_message if is_channel else self.show
         # This slot queues a node's requests to open or close links.
         if spec.name.startswith("(links of "):
-            return fault_text.request_changes(step, name, old, new)
+            return self.request_changes(step, name, old, new)
         # Only a slot whose append function is `extend` keeps FIFO order.
         if isinstance(old, tuple) and spec.append is not extend:
             texts = diff_multiset(old, new, show)
-        elif is_channel and (self.describe or has_programs(step.before)):
+        elif is_channel and self.describes_messages(step.before):
             texts = diff_queue(old, new, show)
         else:
             texts = diff_values(old, new, self.is_stored)
         return (SlotChange(name, text) for text in texts)
 
+    def request_changes(
+        self, step: TraceStep, slot: str, old: Any, new: Any
+    ) -> Iterator[SlotChange]:
+        return fault_text.request_changes(step, slot, old, new)
+
+    def describes_messages(self, state: State) -> bool:
+        """Return whether `description` may have a text for the messages of this state."""
+        return bool(self.describe)
+
     def slot_lines(self, value: Value) -> list[str]:
         """Format one state variable in full: a node, the remaining budget or a channel."""
-        if isinstance(value, NodeState) and is_program(value):
-            return [*node_lines(value.node), *([] if value.up else ["crashed"])]
         if isinstance(value, NodeState):
             links = f"links: {', '.join(sorted(value.links))}"
             # In timed mode, a clock is (timer, earliest, latest), in ticks until it fires.
@@ -365,8 +315,6 @@ class NodePresenter(Presenter):
                 f"{connection_text(item.number)}: {fault_text.format_connection(item, show)}"
                 for item in map(payload, value)
             ]
-        if label.startswith("(links of ") and self.network and self.network.has_programs():
-            return [*fault_text.pending_requests(value, self.format_message)]
         text = fault_text.format_fault_slot(label, value, connection_text)
         return self.slot_lines(value) if text is None else [text]
 

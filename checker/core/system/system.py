@@ -115,8 +115,8 @@ class System(ABC):
         """Raise UsageError if a pickled copy would run other code than this process does."""
         return
 
-    def refuse_programs(self, feature: str, advice: str) -> None:
-        """Raise UsageError if a node is a `Program`, which `feature` cannot take."""
+    def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
+        """Raise UsageError if a node's state cannot be copied, stored or renamed for `feature`."""
         return
 
     def __repr__(self) -> str:

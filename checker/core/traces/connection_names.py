@@ -15,6 +15,7 @@ from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.analysis.handler_code import handler_code
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
+from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.segments import Post
 from roamcheck.nodes.sends import Close
 from roamcheck.nodes.values.snapshot import node_class
@@ -110,7 +111,7 @@ UNNAMED = ConnectionNames()
 
 def reads_numbers(kind: type) -> bool:
     """Return whether a handler of this class has the parameter `connection`."""
-    if getattr(kind, "_is_program", False):  # only its kernel sees them
+    if runtime_of(kind).uses_sockets:  # only its kernel sees them
         return False
     codes = filter(None, (handler_code(kind, event) for event in CONNECTION_EVENTS))
     return any(

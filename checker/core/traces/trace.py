@@ -19,7 +19,12 @@ from typing import Any, Protocol
 from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.text import escape_controls
 from roamcheck.checker.core.verdicts.failures import INDENT, NO_EXCEPTION, summarize, user_frames
-from roamcheck.checker.core.wording.changes import SlotChange, display_value, is_program
+from roamcheck.checker.core.wording.changes import (
+    SlotChange,
+    display_value,
+    slot_runtime,
+    state_runtime,
+)
 from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.paths import excerpt
 from roamcheck.checker.core.wording.published import message_data, message_kind
@@ -74,10 +79,6 @@ def note_lines(note: str) -> list[str]:
     )
 
 
-def has_programs(state: State) -> bool:
-    return any(map(is_program, state))
-
-
 def live_node(node: Any) -> Any:
     """Return a fresh object for the snapshot of a class node, and a frozen node as it is."""
     return node.restore() if isinstance(node, Snapshot) else node
@@ -113,7 +114,7 @@ class TraceStep:
     ticks: tuple[TraceStep, ...] = field(default=(), compare=False)  # those that lead to `before`
     real_states: tuple[State, State] | None = field(default=None, compare=False)
     names_before: ConnectionNames = field(default=UNNAMED, compare=False)  # set by `Trace`
-    # If there are programs, `Trace` sets the step before this one; see `wording/programs.py`.
+    # If nodes have tasks, `Trace` sets the step before this one. Their presenter fills `lives`.
     previous: TraceStep | None = field(default=None, compare=False)
     lives: list[Any] = field(default_factory=list, init=False, compare=False)
 
@@ -204,7 +205,7 @@ class Trace:
 
     def __post_init__(self) -> None:
         """Give each step what depends on those before it, such as the names of connections."""
-        if not (LinkSlots.of(self.model).live or self.has_programs):
+        if not (LinkSlots.of(self.model).live or self.has_tasks):
             return
         steps: list[TraceStep] = []
         for step in self.steps:
@@ -214,11 +215,11 @@ class Trace:
     def following(self, previous: TraceStep | None, step: TraceStep) -> TraceStep:
         """Return a step as it reads after one of this trace, or at its start."""
         names = self.connection_names(0) if previous is None else previous.names_after
-        return replace(step, names_before=names, previous=previous if self.has_programs else None)
+        return replace(step, names_before=names, previous=previous if self.has_tasks else None)
 
     @builtins.property
-    def has_programs(self) -> bool:
-        return has_programs(self.model.initial_states[self.initial_index])
+    def has_tasks(self) -> bool:
+        return state_runtime(self.model.initial_states[self.initial_index]).has_event_loop
 
     def connection_names(self, position: int) -> ConnectionNames:
         """Return the names of the tcp connections after `position` steps."""
@@ -238,7 +239,8 @@ class Trace:
             # The labels of steps, which the user may type next, have the node's own number.
             return names.text(*holder, number, always=True)
 
-        tasks = [w for w in self.tasks(position) if w["node"] == label] if is_program(value) else []
+        has_tasks = slot_runtime(value).has_event_loop
+        tasks = [w for w in self.tasks(position) if w["node"] == label] if has_tasks else []
         return [
             *self.system.presenter.labelled_slot_lines(label, value, connection_text),
             *(line for task in tasks for line in task_lines(task, "task ")),
@@ -604,7 +606,7 @@ class Presenter(ABC):
         return ()
 
     def timer_label(self, step: TraceStep) -> str:
-        """Return a few words for a step that advances a program's clock, or resumes its loop."""
+        """Return a few words for a timeout of an event loop, and "" for any other step."""
         return ""
 
     def events(self, step: Step, before: State) -> Sequence[Event]:

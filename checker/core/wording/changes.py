@@ -8,8 +8,9 @@ from typing import Any
 
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.text import stable_repr, stable_str
-from roamcheck.model.interface import Value
+from roamcheck.model.interface import State, Value
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 from roamcheck.nodes.values.snapshot import Snapshot
 
@@ -36,10 +37,14 @@ class SlotChange:
         return text if self.slot.startswith("(") else f"{self.slot}: {text}"
 
 
-def is_program(value: Value) -> bool:
-    """Return whether a slot holds a `Program`."""
+def slot_runtime(value: Value) -> Runtime:
+    """Return the runtime of the node in a slot; the plain one for any other value."""
     node = value.node if isinstance(value, NodeState) else None
-    return isinstance(node, Snapshot) and node.kind._is_program
+    return node.kind.__runtime__ if isinstance(node, Snapshot) else PLAIN_RUNTIME
+
+
+def state_runtime(state: State) -> Runtime:
+    return shared_runtime(map(slot_runtime, state))
 
 
 def display_value(value: Any) -> str:
@@ -84,12 +89,12 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
         case NodeState(), NodeState():
             if node_identity(old.node) != node_identity(new.node):
                 yield from diff_values(old.node, new.node, is_stored)
-            if not is_program(new):  # it knows only of connections
+            if not slot_runtime(new).uses_sockets:
                 yield from (f"its link to {other} falls" for other in sorted(old.links - new.links))
                 yield from (f"a link to {other} opens" for other in sorted(new.links - old.links))
             if old.up != new.up:
                 yield "it is up again" if new.up else "it is down"
-        case Snapshot(), Snapshot() if is_stored and not new.kind._is_program:
+        case Snapshot(), Snapshot() if is_stored and not new.kind.__runtime__.is_opaque:
             yield from diff_paths(old.paths(), new.paths())
         case Snapshot(), Snapshot():
             yield from diff_objects(old, new)

@@ -37,7 +37,7 @@ def diff_objects(old: Snapshot, new: Snapshot) -> list[str]:
         lines.insert(0, f"class: {old.kind.__name__} → {new.kind.__name__}")
     if running_timers(old) != running_timers(new):
         lines += diff_paths(running_timers(old), running_timers(new))
-    if new.kind._is_program:  # nearly every step changes its loop, which is not shown
+    if new.kind.__runtime__.is_opaque:  # nearly every step changes a part that is not shown
         return lines
     return lines or ["changes only in the order, sharing or internal state of its values"]
 

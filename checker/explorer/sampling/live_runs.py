@@ -27,6 +27,7 @@ from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.set_warnings import set_warnings
 from roamcheck.model.interface import State
+from roamcheck.model.network import network_runtime
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
@@ -70,7 +71,7 @@ def live_runs(builder: ModelBuilder, sampler: Sampler, memory: Memory) -> LiveRu
     if not isinstance(builder, NetworkBuilder) or not builder.lowering or not builder.compiler:
         return None
     network = builder.system.network
-    if network.has_programs():  # only the guards keep one from reaching the outside world
+    if network_runtime(network).runs_libraries:  # only the guards keep them from doing real I/O
         return None
     nodes = [node for nodes in network.initial_nodes() for node in nodes.values()]
     if not all(isinstance(node, Blueprint) for node in nodes):

@@ -48,7 +48,7 @@ from roamcheck.model.compiler.layout import Channel, SlotName, has_tag, lane_slo
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.interface import Disabled, Predicate, Step, StepKind, Value
-from roamcheck.model.network import ALL, Change, DefaultBudget, Network
+from roamcheck.model.network import ALL, Change, DefaultBudget, Network, network_runtime
 from roamcheck.nodes.interface import Close
 from roamcheck.nodes.learned import Learned, RebuildWith, grown
 from roamcheck.nodes.violation import Violation
@@ -79,7 +79,7 @@ class Tcp(Fault):
 
     @staticmethod
     def assumption(net: Network, learned: Learned) -> str:
-        if net.has_programs():
+        if network_runtime(net).uses_sockets:
             count = "any number" if program_limit(net) == ALL else f"at most {net.connections}"
             return f"a TCP connection for each socket ({count} between two programs)"
         limit = "any number" if net.connections == ALL else f"at most {int(net.connections)}"

@@ -1,0 +1,89 @@
+"""`Runtime`: how a feature tells the checker that its nodes are not plain state machines.
+
+A plain node has handlers, and attributes that can be copied. A node class may instead run code on
+a runtime of its own, as `Program` does with an event loop. It then sets `__runtime__`, a name that
+cannot clash with the attributes of a user's subclass.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
+from typing import Any, Protocol, TypeVar
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class Reader:
+    """How to compare the instances of a class and its subclasses, which are never rebuilt.
+
+    `read` returns the parts to compare. With `is_whole`, these are all: attributes are left out.
+    With `is_value`, sharing an instance does not differ from copying it.
+    """
+
+    read: Callable[[Any], Iterable[Any]]
+    is_whole: bool = False
+    is_value: bool = False
+
+
+class Hashes(Protocol):
+    """Keeps the order of sets equal in all copies of a node."""
+
+    twins: dict[type, type]  # grows when a set shows another class whose hash must be replaced
+
+    def has_fixed_order(self, members: Sequence[Any]) -> bool: ...
+
+    def applied(self, loop: object) -> AbstractContextManager[None]: ...
+
+
+class Runtime:
+    """What the checker must know about the nodes of a class. The defaults are for plain nodes."""
+
+    name = "Node"  # of the base class, for messages
+    # Its state cannot be copied, stored or renamed. It is restored by repeating its inputs, which
+    # makes each step slow, and a garbage collection may change it.
+    is_opaque = False
+    # It sends and receives the `Segment`s of sockets, and knows nothing of links.
+    uses_sockets = False
+    # It has a clock and tasks. Its handlers and timers belong to the loop, not to the user.
+    has_event_loop = False
+    # It runs libraries that were not written to be checked, with their caches, sets and I/O.
+    runs_libraries = False
+
+    entry_points: Sequence[str] = ()  # the user's methods that it calls
+    assumptions: Sequence[str] = ()  # phrases for the heading of a verdict
+    unrepeatable_advice = ""  # for a step that does something else when it runs again
+    stubs: Mapping[str, Callable[..., Any]] = {}  # as `Node.stubs`, but part of the semantics
+    readers: Mapping[type, Reader] = {}  # they apply to all nodes of the network
+    hashes: Callable[[Any], Hashes] | None = None  # takes the network's `References`
+
+    def uncollected(self) -> AbstractContextManager[None]:
+        """Return a context in which no garbage collection changes a live node."""
+        return nullcontext()
+
+    def outline(self, node: object) -> object:
+        """Return what traces show of an opaque node."""
+        return node
+
+    def subclass(self, base: type[T]) -> type[T]:
+        """Return the class that does the job of `base` in a network with such nodes.
+
+        The checker asks this for `ClassNodes`, `RuntimeFacts`, `NodePresenter`, `NetworkLockstep`
+        and `RuntimeDiagnosis`.
+        """
+        return base
+
+
+PLAIN_RUNTIME = Runtime()
+
+
+def runtime_of(kind: object) -> Runtime:
+    """Return the runtime of a node class, which may be a frozen one."""
+    return getattr(kind, "__runtime__", PLAIN_RUNTIME)
+
+
+def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:
+    """Return the runtime of a group of nodes. Any other can serve plain nodes too."""
+    return next((each for each in runtimes if each is not PLAIN_RUNTIME), PLAIN_RUNTIME)

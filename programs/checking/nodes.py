@@ -1,0 +1,98 @@
+"""The class nodes of a network with programs: their guards, and what building them reveals."""
+
+from __future__ import annotations
+
+from collections import ChainMap
+from collections.abc import Callable
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from roamcheck.model.classes.calls import NodeDefinition
+from roamcheck.model.classes.lowering import ClassNodes
+from roamcheck.model.classes.table import Derivation, LocalState, LocalStateTable, Transition
+from roamcheck.model.interface import Model
+from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.errors import RebuildModel
+from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.guards import ProgramGuards
+from roamcheck.programs.runtime.object_ids import recording_addresses
+from roamcheck.programs.runtime.settings import Settings
+
+from .dry_run import dry_run
+
+
+class BuiltProgram(NamedTuple):
+    """What a verdict states about a program, and only building it reveals."""
+
+    settings: Settings
+    packages: set[str]
+    by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
+    stream_servers: list[set[str]]  # likewise
+    exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
+
+
+# By the node's name. A heading needs them, and has only the network.
+BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyDictionary()
+
+
+class ProgramTable(LocalStateTable):
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.stream_servers: set[str] = set()  # the nodes that have run a `start_server` handler
+
+    def intern(
+        self, definition: NodeDefinition, node: Node, *rest: Any, **options: Any
+    ) -> LocalState:
+        if node.__runtime__.has_event_loop and COPIES.hold(node).has_run_handler:
+            self.stream_servers.add(definition.name)
+        return super().intern(definition, node, *rest, **options)
+
+    def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
+        """Raise ModelError if a program's step keeps or sends a result of `id`."""
+        if not definition.kind.__runtime__.is_opaque:
+            return
+        guards = definition.guards
+        assert isinstance(guards, ProgramGuards)
+        for state in self.states.values():  # an earlier step may have made the call
+            state.spares.clear()
+        with recording_addresses() as places:
+            _, result = self.run(definition, derivation, is_guarded=False)
+        if isinstance(result, Transition):
+            guards.refuse_addresses(definition, places, repr((result.state.form, result.sends)))
+
+
+class ProgramNodes(ClassNodes):
+    guards_class = ProgramGuards
+    table_class = ProgramTable
+    guards: ProgramGuards
+    table: ProgramTable
+
+    def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
+        state = super().initial_state(name, blueprint)
+        if not blueprint.kind.__runtime__.has_event_loop:
+            return state
+        program: Any = state.restore()
+        known = BUILT_PROGRAMS.setdefault(blueprint, {})
+        # A replay or a diagnosis builds it again, possibly while the search is still running.
+        earlier = known.get(name)
+        known[name] = BuiltProgram(
+            settings=program._settings,
+            packages=self.findings.packages,
+            by_history=ChainMap(
+                *(earlier.by_history.maps if earlier else ()), self.table.by_history
+            ),
+            stream_servers=[
+                *(earlier.stream_servers if earlier else ()),
+                self.table.stream_servers,
+            ],
+            exposed=[
+                *(earlier.exposed if earlier and program._loop.clock.has_stand_ins else ()),
+                self.precision.exposed,
+            ],
+        )
+        return state
+
+    def all_refusals(
+        self, build: Callable[[], Model], learn: Callable[[RebuildModel], None]
+    ) -> str | None:
+        return dry_run(self.guards, build, learn) if self.guards.needs_dry_run() else None

@@ -1,0 +1,59 @@
+"""All that the checker's core learns about programs."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+from functools import cache
+from typing import Any, TypeVar
+
+from roamcheck.nodes.runtime import Runtime
+
+from .runtime.discarded import COPIES
+from .runtime.environment import ENVIRONMENT
+from .runtime.hashes import ORDERED_FUNCTIONS, ConstantHashes
+from .runtime.outline import outline
+from .runtime.readers import READERS
+from .runtime.refusals import REFUSED_FUNCTIONS
+from .runtime.time_functions import TIME_STUBS
+
+T = TypeVar("T")
+
+
+class ProgramRuntime(Runtime):
+    name = "Program"
+    is_opaque = True
+    uses_sockets = True
+    has_event_loop = True
+    runs_libraries = True
+
+    entry_points = ("main",)
+    assumptions = ("one iteration order of each set in a program",)
+    unrepeatable_advice = (
+        "if it iterates over a set of functions or other objects, use a list or a dict; if it"
+        ' computes with id(), add "builtins.id": Program.stable_id to its stubs'
+    )
+    stubs = ENVIRONMENT | TIME_STUBS | REFUSED_FUNCTIONS | ORDERED_FUNCTIONS
+    readers = READERS
+    hashes = ConstantHashes
+
+    def uncollected(self) -> AbstractContextManager[None]:
+        return COPIES.uncollected()
+
+    def outline(self, node: object) -> object:
+        return outline(node)
+
+    def subclass(self, base: type[T]) -> type[T]:
+        return subclasses().get(base, base)
+
+
+@cache
+def subclasses() -> dict[type, type[Any]]:
+    """Return the classes for programs by their base. To define a program needs none of them."""
+    from .checking.diagnosis import ProgramDiagnosis
+    from .checking.facts import ProgramFacts
+    from .checking.lockstep import ProgramLockstep
+    from .checking.nodes import ProgramNodes
+    from .wording.presenter import ProgramPresenter
+
+    kinds = ProgramNodes, ProgramFacts, ProgramPresenter, ProgramLockstep, ProgramDiagnosis
+    return {kind.__bases__[0]: kind for kind in kinds}

@@ -27,6 +27,7 @@ from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, is_user_code,
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import Interruption, ModelError
 
+from .external import declaration
 from .interception import Diversions, listen_to_events
 from .outside import EVENTS, FUNCTIONS, Harm, Rule
 
@@ -57,9 +58,8 @@ PROGRAM_EVENTS = (
     *("socket.__new__", "socket.getaddrinfo", "socket.gethostbyaddr", "socket.gethostbyname"),
     *("socket.getnameinfo", "builtins.input"),
 )
-REAL_FILES = "the check then really changes files, at every step that it tries"
 ADVICE = {
-    Harm.FILE: f'keep the data in the node, or declare harmless=["open"]: {REAL_FILES}',
+    Harm.FILE: f"keep the data in the node, or add {declaration('open')}",
     Harm.EXIT: "raise an exception instead",
 }
 

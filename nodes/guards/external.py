@@ -16,6 +16,7 @@ from typing import Any
 from roamcheck.nodes.analysis.bytecode import argument_count
 from roamcheck.nodes.analysis.reachability import GLOBAL_RANDOM
 
+REAL_FILES = "the check then really changes files, at every step that it tries"
 CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
 # These read the clock unless they are given this many arguments.
 CONVERSIONS = {"localtime": 1, "gmtime": 1, "ctime": 1, "asctime": 1, "strftime": 2}
@@ -89,6 +90,11 @@ def only_varies(name: str) -> bool:
     owner, _, function = name.rpartition(".")
     is_source = owner in ("time", "random", "secrets", "uuid", "ssl")
     return is_source or function in ("urandom", "getrandom", "times", *DATE_METHODS)
+
+
+def declaration(name: str) -> str:
+    """Return the keyword that admits `name`, for an advice."""
+    return f"harmless=[{name!r}]" + (f"; {REAL_FILES}" if name == "open" else "")
 
 
 def is_file(stream: object) -> bool:

@@ -64,7 +64,7 @@ class FunctionGuards(Guards):
     Otherwise a change to a variable, a plain container or an object of the user's is refused.
     """
 
-    external_advice = "use a timer or alternatives; if no result depends on it, add harmless=[{!r}]"
+    external_advice = "use a timer or alternatives; if no result depends on it, add {}"
 
     def __init__(
         self, roots: Iterable[object], harmless: Iterable[str], may_remember: bool = False

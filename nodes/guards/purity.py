@@ -22,6 +22,7 @@ from roamcheck.nodes.runtime import runtime_of
 
 from .external import (
     SUSPECT_NAMES,
+    declaration,
     external_call,
     is_only_printed,
     only_varies,
@@ -182,7 +183,9 @@ class Guards:
             return None
         place = location(frame.f_code, frame.f_lineno)
         if not self.tolerates(name):
-            return f"calls {name}() at {place}: {self.external_advice.format(declared)}"
+            return (
+                f"calls {name}() at {place}: {self.external_advice.format(declaration(declared))}"
+            )
         if name != "time.sleep":  # which has no result
             use = "files are used" if uses_files(name) else f"{name}() is called"
             self.trial.causes.setdefault(declared, f"{use} at {place}")

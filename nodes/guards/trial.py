@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import RebuildModel
 
+from .external import declaration
 from .watches import Watch
 
 FIRST_RECORDS = 1_000  # calls that are kept; later ones only at the interval
@@ -99,7 +100,7 @@ class Trial:
         for name, cause in self.causes.items():
             yield Doubt(
                 f"{cause}, and only a sample of calls was tested for depending on that; if none"
-                f" does, add harmless=[{name!r}]"
+                f" does, add {declaration(name)}"
             )
 
 

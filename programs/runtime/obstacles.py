@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from textwrap import fill
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.guards.barrier import REAL_FILES
+from roamcheck.nodes.guards.external import REAL_FILES
 
 WIDTH = 80
 FRESH = "Program.fresh_random(node)"

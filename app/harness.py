@@ -24,7 +24,7 @@ from roamcheck.nodes.handlers import (
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
 from roamcheck.nodes.sends import Note, ResetTimer, Send
-from roamcheck.nodes.values.snapshot import unpack
+from roamcheck.nodes.snapshot import unpack
 
 N = TypeVar("N")
 EVENTS = tuple(name for name in (*METHODS, *ACTION_PARAMETERS) if name not in QUERIES)

@@ -12,9 +12,9 @@ import sys
 import time
 from pathlib import Path
 
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, Kill, Mutant, find_kill, is_killed
+from roamcheck.checker.pubsub.mutants import MUTANTS, Kill, Mutant, find_kill, is_killed
 
-FILE = Path(__file__).parent.parent / "checker" / "pubsub" / "coverage" / "kills.toml"
+FILE = Path(__file__).parent.parent / "checker" / "pubsub" / "kills.toml"
 
 
 def kill_of(mutant: Mutant, names: list[str]) -> Kill | None:

@@ -20,7 +20,7 @@ from roamcheck import load
 from roamcheck.app.commands.run import execute_runs
 from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.logs.validation import Conformance, validate_logs
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
+from roamcheck.checker.pubsub.mutants import MUTANTS
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.nodes.errors import ModelError
 from roamcheck.server.driver import RunTiming

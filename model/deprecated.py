@@ -1,6 +1,6 @@
 """Names and keywords with which release 0.1 built transition systems by hand.
 
-`roamcheck.app.deprecated.models` converts such a model to today's step interface.
+`roamcheck.app.testing.deprecated_models` converts such a model to today's step interface.
 """
 
 from __future__ import annotations

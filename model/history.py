@@ -26,12 +26,12 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import Blueprint, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.forms import Form, UnsupportedState
-from roamcheck.nodes.values.freezing import freeze
+from roamcheck.nodes.objects.forms import Form, UnsupportedState
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.values.sets import CHOICE_SETS
-from roamcheck.nodes.values.thawing import thaw
 
-from .compiler.text import stable_repr
+from .text import stable_repr
 
 
 @dataclass(frozen=True, init=False, repr=False)

@@ -10,7 +10,7 @@ from typing import Any
 from roamcheck.nodes.class_caches import on_forget
 from roamcheck.nodes.errors import ModelError
 
-from .compiler.text import stable_repr
+from .text import stable_repr
 
 MAX_ITEMS = 100_000
 MAX_DRAINED = 1024

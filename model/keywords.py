@@ -12,7 +12,7 @@ from operator import attrgetter
 from types import FrameType
 from typing import Any, TypeVar
 
-from roamcheck.nodes.analysis.determinism import is_generated
+from roamcheck.nodes.guards.determinism import is_generated
 
 Class = TypeVar("Class", bound=type)
 

@@ -30,9 +30,9 @@ from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime
 from .segments import Surroundings
 from .sends import Close, Note, Open, ResetTimer, Send, connection_error
+from .snapshot import Packet
 from .timing import Precision
 from .values.identity import attributes, canonical
-from .values.snapshot import Packet
 
 T = TypeVar("T")
 DEFAULT_SECONDS = 1

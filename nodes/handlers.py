@@ -1,7 +1,7 @@
 """Call a node's handler and verify that it is a pure function.
 
-The engines memoize handlers, so each call is checked for mutation (`guards/mutation.py`) and
-repeated to detect nondeterminism, unless its code rules that out (`analysis/determinism.py`). If
+The engines memoize handlers, so each call is checked for mutation (`mutation.py`) and
+repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`). If
 its input contains sets, it is repeated under their iteration orders (`values/set_order.py`), and
 different results become alternative outcomes.
 """
@@ -14,7 +14,7 @@ from types import FunctionType
 from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError, pass_interruption
-from .guards.mutation import MutationGuard
+from .mutation import MutationGuard
 from .outcomes import HandlerCall, Outcome, format_outcomes, parse_outcomes
 from .recording import traced
 from .sends import FIFO, SendOrder

@@ -48,7 +48,6 @@ from typing import Any, ClassVar, TypeAlias, TypeVar
 from .class_node import has_handler
 from .errors import ModelError
 from .guards.lint import has_actions, is_callable_as, missing_returns, misspelled_handlers
-from .guards.mutation import MutationGuard, warn
 from .handlers import (
     ACTION_PARAMETERS,
     MAY_DEFER,
@@ -57,6 +56,7 @@ from .handlers import (
     never_called,
 )
 from .handlers import METHODS as METHODS
+from .mutation import MutationGuard, warn
 from .outcomes import LATER as LATER
 from .outcomes import (
     REQUESTS,
@@ -78,6 +78,7 @@ from .sends import Note as Note
 from .sends import Open as Open
 from .sends import ResetTimer as ResetTimer
 from .sends import Send as Send
+from .snapshot import Digested, is_snapshot, node_class, unpack
 from .values.identity import (
     SET,
     canonical,
@@ -88,7 +89,6 @@ from .values.identity import (
     serialized_as,
 )
 from .values.set_order import call_order_free, node_view, single_result
-from .values.snapshot import Digested, is_snapshot, node_class, unpack
 
 N = TypeVar("N")
 Sends: TypeAlias = Iterable[tuple[str, Any] | Send | Note | Open | Close | ResetTimer]

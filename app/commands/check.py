@@ -28,6 +28,7 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
+from roamcheck.app.results import Reporter
 from roamcheck.checker import loader
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.checkpoints import checkpoint_file
@@ -46,7 +47,6 @@ from .papers.options import (
     enumeration_options,
     reject_enumeration_bounds,
 )
-from .results import Reporter
 
 SINGLE_MODEL_OPTIONS = (
     "checkpoint",

@@ -18,9 +18,9 @@ from roamcheck.checker.core.results.replay import (
 )
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.checker.core.traces.timing import Conflict
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended, in_real_time
+from roamcheck.checker.core.verdicts.conflict import Conflict
 from roamcheck.checker.core.verdicts.failures import INDENT
 from roamcheck.model.interface import Model, State, Step
 

@@ -23,6 +23,7 @@ from roamcheck.app.options import (
 )
 from roamcheck.app.pages.probability_plot import require_plottable
 from roamcheck.app.probabilities import Probabilities
+from roamcheck.app.results import Reporter
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.probability.analysis import probability_of
@@ -30,8 +31,6 @@ from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.checker.probability.result import ProbabilityTable
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
-
-from .results import Reporter
 
 
 class ProbabilityCommand(click.Command):

@@ -11,7 +11,6 @@ from typing import Unpack
 import click
 
 from roamcheck.app import report
-from roamcheck.app.deprecated.options import BOUNDS, RUNS_PER_SCENARIO, generation_options
 from roamcheck.app.options import (
     SEED,
     SearchOptions,
@@ -25,6 +24,7 @@ from roamcheck.app.options import (
     warn_unused,
     world_option,
 )
+from roamcheck.app.results import Reporter
 from roamcheck.checker import loader
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.options import MAX_RUN_LENGTH, STRATEGIES, SamplingOptions
@@ -32,7 +32,7 @@ from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.explorer.sampling.sampler import SamplingProgress
 from roamcheck.checker.explorer.sampling.search import search_system
 
-from .results import Reporter
+from .papers.deprecated_options import BOUNDS, RUNS_PER_SCENARIO, generation_options
 
 Z3_SOLUTIONS = 200  # unless --examples is given
 PROGRESS_WIDTH = 66  # 80 columns, less the spinner and the elapsed time
@@ -152,10 +152,10 @@ def search(
     # The rest is the deprecated `--generate`: find a random scenario that fails, then search it.
     if options["generate"] is None:
         sys.exit(reporter.for_each(targets, given, partial(search_target, reporter, options)))
-    from roamcheck.app.deprecated import generate  # slow to import
+    from .papers import deprecated_search  # slow to import
 
     options["examples"] = options["examples"] if has_examples else RUNS_PER_SCENARIO
-    failing = generate.find_failing_scenario(options, reporter.lines, reporter.folder)
+    failing = deprecated_search.find_failing_scenario(options, reporter.lines, reporter.folder)
     if failing is None:
         sys.exit(ExitCode.UNDECIDED)
     scenario, violated = failing

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, nullcontext, suppress
-from importlib.util import find_spec
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Unpack
 
@@ -24,16 +23,23 @@ from roamcheck.app.options import (
     reject_options,
     warn_unused,
 )
+from roamcheck.app.sweep_options import (
+    ALL,
+    AXIS_OPTIONS,
+    LIMIT_OPTIONS,
+    NO_SPARK,
+    SPARK_OPTIONS,
+    require_pyarrow,
+)
 from roamcheck.checker import loader
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.results.result import NOT_STRICT
 from roamcheck.checker.core.storage.files import FileError
-from roamcheck.checker.core.support.extras import install_hint
 from roamcheck.checker.core.support.options import require_choice
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.model.scenario import WORLDS
-from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import NAMED_SETS
@@ -44,7 +50,6 @@ from .papers.options import (
     enumeration_options,
     reject_enumeration_bounds,
 )
-from .sweep_options import ALL, AXIS_OPTIONS, LIMIT_OPTIONS
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.rows import JobLimits
@@ -52,7 +57,6 @@ if TYPE_CHECKING:
     from roamcheck.checker.sweeps.store import Store
     from roamcheck.checker.sweeps.sweep import Outcomes, Plan
 
-NONE = "none"
 ENUMERATION_BOUNDS = (*SIZES, "kinds", "leaders", "unordered", "where", "at_most")
 GENERATION_BOUNDS = (*SIZES, "overlay", "kinds", "unordered")
 SCENARIO_AXES = (
@@ -65,20 +69,6 @@ SCENARIO_AXES = (
     "radios",
 )
 RESUME_HINT = "finished jobs are kept; pass --resume to continue"
-
-SPARK_OPTIONS = (
-    click.option(
-        "--master",
-        metavar="URL",
-        help=(
-            "Spark master URL, or sc://HOST for Spark Connect (default: spark-submit's, or"
-            f" local[*]); {NONE} runs in one process without Spark."
-        ),
-    ),
-    click.option(
-        "--conf", multiple=True, metavar="NAME=VALUE", help="A Spark property (repeatable)."
-    ),
-)
 
 
 @click.command(
@@ -153,7 +143,7 @@ def sweep(
         )
     lines = report.JsonLines(json_to)
     start_time = monotonic()
-    if options["master"] == NONE:
+    if options["master"] == NO_SPARK:
         warn_unused(["conf"], "with --master none")
     # Without random searches, `--generate` still uses `--seed`.
     sampling = (*(() if options["generate"] else ("seed",)), "strategy", "examples", "steps")
@@ -188,12 +178,6 @@ def sweep(
                 total = {"out": out, "questions": len(plan.jobs), "complete": early_code is None}
                 code = print_totals(store, total, monotonic() - start_time, lines)
     sys.exit(early_code or code)
-
-
-def require_pyarrow() -> None:
-    """Exit with an installation hint if pyarrow is missing."""
-    if find_spec("pyarrow") is None:
-        sys.exit(refuse(EngineSetupError(f"pyarrow is not installed: {install_hint('spark')}")))
 
 
 # ---- planning ------------------------------------------------------------------------------------

@@ -14,24 +14,27 @@ from roamcheck.app.figures import draw_sweep_figures
 from roamcheck.app.options import (
     add_options,
     common_options,
-    parse_assignments,
     refuse,
     reject_options,
     warn_unused,
 )
+from roamcheck.app.sweep_options import (
+    SPARK_OPTIONS,
+    local_folder,
+    require_pyarrow,
+    spark_properties,
+)
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.storage.files import (
     require_writable_file,
-    require_writable_folder,
     write_text,
 )
 from roamcheck.checker.core.support.interrupts import defer_interrupts
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.pubsub.coverage.line_coverage import printed_lines
-from roamcheck.nodes.errors import RoamcheckError, UsageError
+from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
-from .sweep import SPARK_OPTIONS, require_pyarrow
 from .sweep_tables import print_report
 
 REMOTE_TRACES = "roamcheck-traces"  # for a sweep that is not on this machine
@@ -122,27 +125,6 @@ def inspect_location(folder: str) -> str:
         return REMOTE_TRACES
     sweep_manifest(LocalStore(location))  # called only to raise FileError if there is no sweep
     return f"{folder}/traces"
-
-
-def local_folder(option: str, value: str | None) -> Path | None:
-    """Return the writable folder that a path or a `file:` URI names. Raises RoamcheckError."""
-    from roamcheck.checker.sweeps.storage import parse_location
-
-    if value is None:
-        return None
-    if not isinstance(location := parse_location(value), Path):
-        raise UsageError(f"{option} must be a folder on this machine, got {value}")
-    # Keep a plain path as the user spelled it, since it is printed.
-    path = Path(value) if Path(value).absolute() == location else location
-    require_writable_folder(path)
-    return path
-
-
-def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str]:
-    """Parse --conf, and warn if it has no effect. Raises UsageError."""
-    if master == "none":
-        warn_unused(["conf"], "with --master none")
-    return parse_assignments(conf, "--conf")
 
 
 def run_queries(folder: str, master: str | None, properties: dict[str, str]) -> dict[str, Any]:

@@ -52,7 +52,7 @@ from roamcheck.model.interface import (
     StepKind,
 )
 from roamcheck.nodes.errors import HandlerError, RebuildModel, ReplayMismatch, UsageError
-from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from . import page

@@ -9,7 +9,7 @@ from dataclasses import fields, is_dataclass
 
 from roamcheck.checker.core.presenter.export import is_plain_data
 from roamcheck.checker.core.wording.readable import has_own_repr, node_attributes, readable
-from roamcheck.nodes.values.snapshot import Packet, Snapshot
+from roamcheck.nodes.snapshot import Packet, Snapshot
 
 from .view import Table, truncate
 

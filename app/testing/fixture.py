@@ -79,7 +79,7 @@ class Checker:
         debug: bool | None = None,
     ) -> ModelAssertions:
         """Check a hand-written transition system. Deprecated: write a `Network` instead."""
-        from roamcheck.app.deprecated.models import system_of
+        from .deprecated_models import system_of
 
         warn(
             "roamcheck.model(...) is deprecated; pass a Network to roamcheck(...)",

@@ -3,7 +3,7 @@
 import re
 from importlib import import_module
 
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
+from roamcheck.checker.pubsub.mutants import MUTANTS
 
 from .tables import Record, code, load_results, table
 

@@ -98,7 +98,7 @@ class TabledEngine(Engine):
                     raise UsageError(problem)
                 LOG.warning("warning: %s", problem)
         elif options.checkpoint is not None:
-            from .engines.compiled.storage.checkpoint import Checkpoint  # loads numpy
+            from .engines.compiled.checkpoint import Checkpoint  # loads numpy
             from .networks.observations import Observations
 
             is_reduced = reduce and model.semantics.declares_independence  # else the kernels do not

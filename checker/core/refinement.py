@@ -33,13 +33,14 @@ from .results.result import PropertyResult, Result
 from .support.options import EngineOptions
 from .system.system import ModelBuilder
 from .traces.widened import ImpossibleTiming
+from .verdicts.conflict import Conflict, Duration
 from .verdicts.exit_code import ExitCode
 from .verdicts.failures import UserCodeError
 from .verdicts.findings import Finding
 from .verdicts.verdict import Holds, Mistimed, Progress
 
 if TYPE_CHECKING:
-    from .traces.timing import Conflict, Duration
+    from .verdicts.conflict import Conflict, Duration
 
 # A widened search may be cut short for a finer scale once it has this many states. A smaller one
 # runs to its end, which decides the other properties.

@@ -20,9 +20,9 @@ from time import monotonic
 
 from roamcheck.checker.core.verdicts.failures import summarize
 from roamcheck.checker.explorer.sampling.lazy_graph import StateNode
-from roamcheck.model.compiler.text import ADDRESS
 from roamcheck.model.interface import Disabled, State, StepKind, fire, state_after
 from roamcheck.model.pubsub.world import World
+from roamcheck.model.text import ADDRESS
 from roamcheck.nodes.values.identity import ExactTuple
 
 from .matching import Cursor, Match, MonitorFailure, copy_cursor, is_single_node_step

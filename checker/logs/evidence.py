@@ -14,7 +14,7 @@ from typing import Any
 from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.monitor import Monitor
 from roamcheck.model.interface import Property, PropertyKind
-from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.snapshot import Snapshot
 
 from .best_first import GRACE_SECONDS, Frontier, LogMatch, LogSearch, Visit
 from .matching import Cursor, Match, MonitorFailure

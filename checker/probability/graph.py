@@ -14,15 +14,15 @@ from typing import Self
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.arrays import Integers, Mask
-from roamcheck.checker.core.engines.compiled.cycles.array_graph import (
+from roamcheck.checker.core.engines.compiled.graphs.array_graph import (
     CLASS_BITS,
     ArrayGraph,
     distinct,
     is_member,
     pairs,
 )
-from roamcheck.checker.core.engines.compiled.cycles.edge_arrays import EdgeArrays, run_bounds
+from roamcheck.checker.core.engines.compiled.graphs.edge_arrays import EdgeArrays, run_bounds
+from roamcheck.checker.core.engines.compiled.storage.arrays import Integers, Mask
 from roamcheck.checker.core.liveness.fairness import Fairness
 from roamcheck.checker.core.liveness.graph import PRUNED
 from roamcheck.checker.core.liveness.properties import is_satisfiable

@@ -21,8 +21,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from functools import partial
 
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, apply, protocols_of
 from roamcheck.checker.pubsub.coverage.substitution import assignment_problem
+from roamcheck.checker.pubsub.mutants import MUTANTS, apply, protocols_of
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.nodes.errors import UsageError

@@ -13,7 +13,7 @@ from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.loader import scenario_system
 from roamcheck.checker.pubsub.config import ScenarioConfig, make_config
-from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.pubsub.mutants import apply
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.pubsub.solver import Undecided
 from roamcheck.checker.pubsub.variants.variant import Variant

@@ -183,7 +183,7 @@ class ScenarioSystem(System):
         """Build the scenario's nodes and state layout, with the mutant applied if there is one."""
         if self.mutant is None:
             return self.config.world(self.algorithms)
-        from .coverage.mutants import apply  # parses the mutant registry
+        from .mutants import apply  # parses the mutant registry
 
         return self.config.world(apply(self.mutant))
 

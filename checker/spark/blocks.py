@@ -16,7 +16,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.arrays import I32, I64, U8, U64, Integers, StateVectors
+from roamcheck.checker.core.engines.compiled.storage.arrays import (
+    I32,
+    I64,
+    U8,
+    U64,
+    Integers,
+    StateVectors,
+)
 from roamcheck.native import extension as kernels
 
 from .codec import CorruptDataError

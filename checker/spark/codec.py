@@ -1,4 +1,4 @@
-"""Sends slot values between processes as frozen forms (see `nodes/values/forms.py`).
+"""Sends slot values between processes as frozen forms (see `nodes/objects/forms.py`).
 
 Processes compare values by their bytes, so these must agree with `identity` in both directions.
 
@@ -23,12 +23,12 @@ from roamcheck.checker.core.engines.compiled.tables.content_keys import Fingerpr
 from roamcheck.model.interface import Value
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values import forms
-from roamcheck.nodes.values.class_layout import ClassLayout, class_layout, package
-from roamcheck.nodes.values.forms import ATOMS, Record, Term, UnsupportedState, form_bytes
+from roamcheck.nodes.objects import forms
+from roamcheck.nodes.objects.class_layout import ClassLayout, class_layout, package
+from roamcheck.nodes.objects.forms import ATOMS, Record, Term, UnsupportedState, form_bytes
+from roamcheck.nodes.objects.thawing import Thawer
+from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, attributes, is_same, is_standard
-from roamcheck.nodes.values.snapshot import Digested
-from roamcheck.nodes.values.thawing import Thawer
 
 from .symbols import SymbolTable, is_symbol
 

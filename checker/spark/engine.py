@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.cycles.termination import Cycles, no_cycles
 from roamcheck.checker.core.engines.compiled.engine import collision_bound
 from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
 from roamcheck.checker.core.engines.compiled.storage.store import StoreError
+from roamcheck.checker.core.engines.compiled.termination import Cycles, no_cycles
 from roamcheck.checker.core.search.reference import StopSearch
 from roamcheck.checker.core.storage.scratch import scratch
 from roamcheck.checker.core.support.extras import install_hint

@@ -21,7 +21,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from roamcheck.checker.core.engines.compiled.arrays import U64
+from roamcheck.checker.core.engines.compiled.storage.arrays import U64
 from roamcheck.checker.core.engines.compiled.storage.manifest import FOLDERS, MANIFEST, Manifest
 from roamcheck.checker.core.engines.compiled.storage.store import as_store_error
 from roamcheck.model import formats

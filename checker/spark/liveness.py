@@ -7,11 +7,11 @@ from itertools import accumulate
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.arrays import U64
-from roamcheck.checker.core.engines.compiled.cycles.array_graph import ArrayGraph
-from roamcheck.checker.core.engines.compiled.cycles.edge_arrays import EdgeArrays
-from roamcheck.checker.core.engines.compiled.cycles.liveness import has_liveness
-from roamcheck.checker.core.engines.compiled.storage.recording import RecordedGraph
+from roamcheck.checker.core.engines.compiled.graphs.array_graph import ArrayGraph
+from roamcheck.checker.core.engines.compiled.graphs.edge_arrays import EdgeArrays
+from roamcheck.checker.core.engines.compiled.graphs.recording import RecordedGraph
+from roamcheck.checker.core.engines.compiled.liveness import has_liveness
+from roamcheck.checker.core.engines.compiled.storage.arrays import U64
 from roamcheck.checker.core.engines.compiled.storage.store import Chunk
 from roamcheck.checker.core.liveness.properties import LivenessResult, check_liveness
 from roamcheck.checker.core.support.interrupts import check_interrupt

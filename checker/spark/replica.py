@@ -17,7 +17,7 @@ from roamcheck.checker.core.system.system import ModelBuilder, System, Uses, jso
 from roamcheck.checker.core.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
-from roamcheck.nodes.values.forms import digest
+from roamcheck.nodes.objects.forms import digest
 from roamcheck.nodes.values.identity import canonical
 
 from .codec import ValueCodec

@@ -13,10 +13,10 @@ from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.packets import FrozenPacket
 from roamcheck.model.classes.table import LocalState
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.forms import OPAQUE, Term, UnsupportedState, referenced_names, subterms
-from roamcheck.nodes.values.snapshot import Digested
-from roamcheck.nodes.values.text import path_to, short_name
-from roamcheck.nodes.values.thawing import thaw
+from roamcheck.nodes.objects.forms import OPAQUE, Term, UnsupportedState, referenced_names, subterms
+from roamcheck.nodes.objects.text import path_to, short_name
+from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.snapshot import Digested
 
 from .codec import ValueCodec, ValueThawer
 

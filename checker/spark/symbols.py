@@ -14,8 +14,8 @@ from importlib import import_module
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
-from roamcheck.nodes.analysis.definitions import reachable
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.objects.definitions import reachable
+from roamcheck.nodes.objects.references import References
 
 DEFINITIONS = (type, FunctionType, BuiltinFunctionType)
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.arrays import I32, I64, U8
+from roamcheck.checker.core.engines.compiled.storage.arrays import I32, I64, U8
 from roamcheck.checker.core.engines.compiled.tables.content_keys import keys
 from roamcheck.checker.core.engines.compiled.tables.model_tables import Tables
 from roamcheck.model.interface import Slot

@@ -1,7 +1,7 @@
 """Runs class nodes (`roamcheck.Node`) under engines that need immutable states.
 
 A class node changes itself in place, but an engine needs values that it can store and compare. So
-a node is kept as its frozen form (`nodes/values/`). For each distinct local state and input, it is
+a node is kept as its frozen form (`nodes/objects/`). For each distinct local state and input, it is
 thawed, its handler is run under guards (`calls.py`), and the result is frozen and memoized
 (`table.py`). Freezing is slow, but there are far fewer local states than global ones.
 

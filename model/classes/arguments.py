@@ -16,9 +16,9 @@ from typing import Any
 
 from roamcheck.model.compiler.guards import function_moves, property_functions
 from roamcheck.model.network import Network
-from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import Watch
 
 from .packets import is_immutable

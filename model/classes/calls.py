@@ -31,12 +31,12 @@ from roamcheck.nodes.errors import HandlerError, ModelError, pass_interruption
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.objects.freezing import freeze
+from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.segments import Surroundings
 from roamcheck.nodes.timing import Precision
-from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import ScriptedOrders
 

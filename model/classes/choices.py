@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple, TypeVar
 
+from roamcheck.nodes.objects.forms import Form
+from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import Note, as_pair
-from roamcheck.nodes.values.forms import Form
-from roamcheck.nodes.values.freezing import freeze
 from roamcheck.nodes.values.identity import identity
 
 from .calls import NodeFailure, Script, ScriptedCall, all_choices

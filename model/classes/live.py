@@ -21,8 +21,8 @@ from roamcheck.nodes.class_node import (
 )
 from roamcheck.nodes.errors import HandlerError, ModelError, RebuildModel, pass_interruption
 from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.objects.freezing import Form, freeze
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.values.freezing import Form, freeze
 
 from .calls import NodeDefinition, Script
 from .savepoint import Savepoint

@@ -29,11 +29,11 @@ from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.validation import node_class_findings, node_findings, timers_as_data
 from roamcheck.nodes.handlers import has_method
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.segments import Surroundings
+from roamcheck.nodes.snapshot import ObjectLayer
 from roamcheck.nodes.timing import Precision
-from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.set_order import sample_warning
-from roamcheck.nodes.values.snapshot import ObjectLayer
 
 from .arguments import SharedArguments
 from .calls import NodeDefinition

@@ -15,13 +15,13 @@ from roamcheck.nodes.class_node import Node, has_handler
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.handlers import MAY_BRANCH, METHODS, QUERIES
 from roamcheck.nodes.learned import Learned, RebuildWith
+from roamcheck.nodes.objects.forms import digest, former_form
+from roamcheck.nodes.objects.freezing import Form, freeze
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import Raised, as_pair
-from roamcheck.nodes.values.forms import digest, former_form
-from roamcheck.nodes.values.freezing import Form, freeze
+from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
-from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from .calls import NodeFailure
 from .table import (
@@ -83,7 +83,7 @@ class MergedSnapshot(Snapshot):
         return freeze(copy, references, ignore=self.kind.ignore, lenient=True).form
 
     def portable_digest(self) -> str:
-        from roamcheck.nodes.values.portable import portable_digest  # only traces need it
+        from roamcheck.nodes.objects.portable import portable_digest  # only traces need it
 
         state = self.variants[0]
         attributes = portable_digest(state.form, state.definition.references)

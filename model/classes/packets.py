@@ -7,14 +7,14 @@ from enum import Enum
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.forms import former_form
-from roamcheck.nodes.values.freezing import Form, UnsupportedState, digest, freeze
+from roamcheck.nodes.objects.forms import former_form
+from roamcheck.nodes.objects.freezing import Form, UnsupportedState, digest, freeze
+from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.objects.text import format_form
+from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.snapshot import Packet
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.nodes.values.references import References
 from roamcheck.nodes.values.sets import CHOICE_SETS
-from roamcheck.nodes.values.snapshot import Packet
-from roamcheck.nodes.values.text import format_form
-from roamcheck.nodes.values.thawing import thaw
 
 ATOMS = frozenset({str, int, bool, bytes, type(None)})
 
@@ -31,7 +31,7 @@ class FrozenPacket(Packet):
         return thaw(self.form, self.references)
 
     def portable_digest(self) -> str:
-        from roamcheck.nodes.values.portable import portable_digest  # only traces need it
+        from roamcheck.nodes.objects.portable import portable_digest  # only traces need it
 
         return portable_digest(self.form, self.references)
 

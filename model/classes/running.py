@@ -17,11 +17,11 @@ from roamcheck.model.network import Network
 from roamcheck.model.runtime.live import LiveLayout, LiveSnapshot, RandomScripts, RandomSource
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.objects.freezing import digest
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.sends import ResetTimer
-from roamcheck.nodes.values.freezing import digest
+from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.values.identity import canonical
-from roamcheck.nodes.values.snapshot import unpack
 
 from .calls import MAX_RUNS, NodeDefinition
 from .live import Chooser, LiveNode, reporting_failures

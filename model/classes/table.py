@@ -29,16 +29,16 @@ from roamcheck.nodes.class_node import Node, allocate, has_handler
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.trial import Record
 from roamcheck.nodes.handlers import QUERIES
+from roamcheck.nodes.objects.freezing import Form, Frozen, UnsupportedState, digest, freeze
+from roamcheck.nodes.objects.hash_tables import CHANGED_KEY
+from roamcheck.nodes.objects.text import paths
+from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import recorded
 from roamcheck.nodes.sends import FIFO
-from roamcheck.nodes.values.freezing import Form, Frozen, UnsupportedState, digest, freeze
-from roamcheck.nodes.values.hash_tables import CHANGED_KEY
 from roamcheck.nodes.values.identity import canonical, distinct, identity
 from roamcheck.nodes.values.set_order import order_error
 from roamcheck.nodes.values.sets import CHOICE_SETS
-from roamcheck.nodes.values.text import paths
-from roamcheck.nodes.values.thawing import thaw
 
 from .calls import NodeDefinition, NodeFailure, Script, ScriptedCall, Timers, all_choices, place_of
 

@@ -21,8 +21,8 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.analysis.field_reads import fields_read
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 from roamcheck.nodes.learned import Learned, RebuildWith
+from roamcheck.nodes.snapshot import ObjectLayer, PropertyCall
 from roamcheck.nodes.values.identity import PLAIN, attributes, encode_tuple, node_identity
-from roamcheck.nodes.values.snapshot import ObjectLayer, PropertyCall
 
 from .merging import MergedSnapshot, keep_order
 from .packets import Packer

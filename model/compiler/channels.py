@@ -7,9 +7,8 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Value
+from roamcheck.model.text import digest_text
 from roamcheck.nodes.values.identity import distinct, identity, index_of, memoize
-
-from .text import digest_text
 
 
 @dataclass(frozen=True, slots=True)

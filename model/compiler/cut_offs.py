@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 from roamcheck.model.effects import Branch
 from roamcheck.model.interface import Disabled, Model, State, evaluate_step, footprint_in_state
 from roamcheck.nodes.handlers import HANDLERS
+from roamcheck.nodes.snapshot import Packet
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.nodes.values.snapshot import Packet
 
 from .execution import Event, Outcome
 

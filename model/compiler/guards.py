@@ -9,7 +9,7 @@ from roamcheck.model.network import Move, Network
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.values.snapshot import is_snapshot, node_class
+from roamcheck.nodes.snapshot import is_snapshot, node_class
 
 
 class NetworkGuards:

@@ -19,8 +19,8 @@ from roamcheck.nodes.interface import NodeState, unmarked
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.snapshot import NO_OBJECTS
 from roamcheck.nodes.values.identity import serialized_as
-from roamcheck.nodes.values.snapshot import NO_OBJECTS
 
 Channel = tuple[str, str]  # sender, receiver
 # Identifies a slot. Besides a node, a channel and the constants below, there are ("back", u, v) for

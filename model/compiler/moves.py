@@ -18,12 +18,12 @@ from roamcheck.model.network import (
     action_of,
     change_of,
 )
+from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 
 from .execution import Outcome, StepExecution
 from .layout import ORIGIN, Accesses, NodeLayout
 from .steps import Arguments, SlotValues, StepFactory
-from .text import stable_str
 
 # Other modules recognize built-in steps by these actions, so such a function move gets a suffix.
 RESERVED_ACTIONS = ("deliver", "lose", "timeout", "notice", "relink", "repeat", "doubt", "hear")

@@ -33,10 +33,10 @@ from roamcheck.model.network import (
 )
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
+from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, node_class
 from roamcheck.nodes.timing import PATIENT_CLOCK
 from roamcheck.nodes.values.identity import distinct, identity
 from roamcheck.nodes.values.set_order import SkippedOrders
-from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, node_class
 
 from .branching import EffectCache
 from .budget import BudgetCost, depends_on_fairness

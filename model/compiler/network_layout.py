@@ -30,14 +30,15 @@ from roamcheck.model.network import (
 )
 from roamcheck.nodes.errors import ModelError, pass_interruption
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
-from roamcheck.nodes.guards.mutation import MutationGuard
 from roamcheck.nodes.handlers import METHODS, handler_error
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers, method_of
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.mutation import MutationGuard
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.sends import FIFO, SendOrder
+from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import (
     attributes,
     encode_tuple,
@@ -46,7 +47,6 @@ from roamcheck.nodes.values.identity import (
     node_identity,
 )
 from roamcheck.nodes.values.set_order import call_order_free
-from roamcheck.nodes.values.snapshot import is_snapshot, node_class, unpack
 
 from .budget import FaultBudget, NetworkBudget, keyword_of
 from .channels import append_distinct, append_unordered

@@ -23,9 +23,9 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import global_names
 from roamcheck.nodes.analysis.is_operator import redirect_is
-from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.values.identity import is_same
 
 Show = Callable[[str, Any], Any]  # maps a node's name and value to the object that a property sees

@@ -14,8 +14,8 @@ from typing import Any
 from roamcheck.model.interface import Projection, Slot
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
 from roamcheck.nodes.interface import NodeState
+from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
 from roamcheck.nodes.values.identity import encode_tuple, identity
-from roamcheck.nodes.values.snapshot import ObjectLayer, is_snapshot, node_class
 
 from .layout import has_tag
 from .network_compiler import NetworkCompiler

@@ -17,14 +17,15 @@ from typing import Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
+from roamcheck.model.text import stable_str
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.analysis.none_results import none_is_success, uses_assert
 from roamcheck.nodes.class_node import NO_EXCEPTION, Node
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.mutation import warn
+from roamcheck.nodes.mutation import warn
+from roamcheck.nodes.snapshot import PropertyCall, Snapshot, node_class, unpack
 from roamcheck.nodes.values.set_order import convert_sets, decisive_result, property_view
 from roamcheck.nodes.values.sets import CHOICE_SETS, SetView
-from roamcheck.nodes.values.snapshot import PropertyCall, Snapshot, node_class, unpack
 from roamcheck.nodes.violation import Violation
 
 from .bounds import OUTSIDE_CONSTRAINT
@@ -34,7 +35,6 @@ from .network_compiler import NetworkCompiler
 from .network_layout import Pairing, is_history
 from .node_copies import NodeIdentity, Show
 from .projections import PropertyReads
-from .text import stable_str
 
 PropertyFunction = Callable[..., bool | str | None]
 RESULT_TYPES = (bool, str)

@@ -7,8 +7,8 @@ from inspect import unwrap
 from typing import Any
 
 from roamcheck.model.network import Inject, Network
-from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.values.set_order import convert_sets, node_view
 from roamcheck.nodes.values.sets import CHOICE_SETS
 

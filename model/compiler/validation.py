@@ -18,7 +18,6 @@ from roamcheck.model.network import (
     Partition,
     Restart,
 )
-from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.lint import (
@@ -28,10 +27,11 @@ from roamcheck.nodes.guards.lint import (
     frozen_class_findings,
     frozen_node_findings,
 )
+from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.handlers import METHODS
 from roamcheck.nodes.outcomes import require_hashable
+from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import attributes, mark_constant_node
-from roamcheck.nodes.values.snapshot import Snapshot
 
 from .budget import KEYED_BUDGETS, FaultBudget, keyword_of
 from .durations import parse_duration

@@ -19,8 +19,8 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import imports
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code, top_level
+from roamcheck.nodes.snapshot import Packet, Snapshot, node_class
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical, is_standard
-from roamcheck.nodes.values.snapshot import Packet, Snapshot, node_class
 
 
 def definitions(nodes: Iterable[Any], *others: Any) -> list[Any]:

@@ -12,7 +12,7 @@ from roamcheck.model.compiler.layout import Channel, NodeLayout, SlotName
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.nodes.interface import NodeState, call_actions, call_timers
 from roamcheck.nodes.sends import Close, Send
-from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.snapshot import Snapshot
 
 
 class RandomSource(Protocol):

@@ -18,8 +18,8 @@ from typing import Any
 from roamcheck.model.compiler.channels import sort_key
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.snapshot import Packet
 from roamcheck.nodes.values.identity import attributes, is_standard
-from roamcheck.nodes.values.snapshot import Packet
 
 from .codec import TYPE, Conversion, MessageCodec, is_value_type, network_definitions
 from .containers import CONTAINERS, content_of, refill

@@ -1,1 +1,1 @@
-"""Which code and data a handler or property can reach, found without running it."""
+"""What source and bytecode tell about a function without running it, and whose code it is."""

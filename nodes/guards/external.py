@@ -14,7 +14,8 @@ from types import FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
-from roamcheck.nodes.analysis.reachability import GLOBAL_RANDOM
+
+from .reachability import GLOBAL_RANDOM
 
 REAL_FILES = "the check then really changes files, at every step that it tries"
 CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")

@@ -22,12 +22,12 @@ from roamcheck.nodes.analysis.origins import (
     top_level,
 )
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.values.class_layout import is_native
+from roamcheck.nodes.mutation import ACTIVE
+from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.values.identity import SERIAL, is_standard, referent
 from roamcheck.nodes.values.set_order import SAMPLED, sample_warning
 
 from .external import only_varies, uses_files, uses_process
-from .mutation import ACTIVE
 from .purity import Guards
 from .shared_state import is_part
 from .trial import Record, remember_change

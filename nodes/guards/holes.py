@@ -13,12 +13,12 @@ from types import BuiltinFunctionType, CodeType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, format_places, location, origin_of
-from roamcheck.nodes.analysis.reachability import CachedFunction, Scan
-from roamcheck.nodes.analysis.set_flow import SetFlow
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
 from roamcheck.nodes.values.set_order import SkippedOrders
 
 from .external import CONVERSIONS, external_name
+from .reachability import CachedFunction, Scan
+from .set_flow import SetFlow
 from .shared_state import SharedState, cached_results
 
 ONE_ORDER = "a set may be iterated at {}, where only one of its orders is checked; "

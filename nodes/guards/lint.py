@@ -23,7 +23,6 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.analysis.reachability import Scan
 from roamcheck.nodes.analysis.syntax_trees import parse_functions
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.class_node import Node, names_attributes
@@ -41,6 +40,8 @@ from roamcheck.nodes.handlers import (
     never_called,
 )
 from roamcheck.nodes.values.identity import attributes
+
+from .reachability import Scan
 
 LOOKUPS = frozenset({"getattr", "attrgetter", "methodcaller"})  # they take a name as a string
 

@@ -36,7 +36,7 @@ from .watches import Watch, touched
 if native.is_built():
     from roamcheck.native import extension
 if TYPE_CHECKING:
-    from roamcheck.nodes.values.references import References
+    from roamcheck.nodes.objects.references import References
 
 T = TypeVar("T")
 # Code that the scan has cleared runs twice on its first calls, and then at an interval.

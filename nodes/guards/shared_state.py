@@ -15,14 +15,14 @@ from itertools import islice
 from types import CellType, CodeType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from roamcheck.nodes.analysis.determinism import Traits
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.analysis.reachability import CachedFunction, Scan
 
+from .determinism import Traits
+from .reachability import CachedFunction, Scan
 from .watches import AttributeWatch, Change, Watch, touched
 
 if TYPE_CHECKING:
-    from roamcheck.nodes.values.references import References
+    from roamcheck.nodes.objects.references import References
 
 COST_PER_CALL = 2_000  # in the unit of `Watch.cost`
 MIN_INTERVAL = 8  # calls between two comparisons of the deferred watches

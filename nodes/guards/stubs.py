@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.objects.references import References
 
 
 class Patch(NamedTuple):

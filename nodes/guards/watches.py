@@ -29,8 +29,8 @@ from typing import Any, TypeAlias
 
 from roamcheck import native
 from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.values.class_layout import is_native
-from roamcheck.nodes.values.interpreter import (
+from roamcheck.nodes.objects.class_layout import is_native
+from roamcheck.nodes.objects.interpreter import (
     is_sealed_iterator,
     loop_indices,
     read_sealed_iterator,

@@ -1,1 +1,1 @@
-"""When two Python values are the same state, and how a mutable one is frozen and restored."""
+"""When two immutable values are the same state, and in which orders their sets are iterated."""

@@ -7,7 +7,7 @@ and only a complete iteration costs n!.
 
 A class node's orders are among the choices of its script (`ScriptedOrders`). Any other code is
 simply called once per order (`set_order.py`). Sets that are not views are left to
-`analysis/set_flow.py`, which finds the places to warn of.
+`guards/set_flow.py`, which finds the places to warn of.
 """
 
 from __future__ import annotations

@@ -14,8 +14,8 @@ from roamcheck.checker.core.live.structure import Comparison
 from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.live import InputLog, LiveNode
 from roamcheck.nodes.sends import Note, ResetTimer
+from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.timing import Precision
-from roamcheck.nodes.values.snapshot import unpack
 from roamcheck.programs.runtime.clock_readings import ClockReading, Timestamp, is_number
 
 from .structure import program_shape

@@ -17,8 +17,8 @@ from typing import Any
 
 from roamcheck.checker.core.live.structure import Shape, shape_of
 from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.runtime import Reader
-from roamcheck.nodes.values.adapters import frame_variables
 from roamcheck.programs.runtime.readers import READERS as FREEZER_READERS
 
 LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")

@@ -21,9 +21,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from roamcheck.nodes.values.class_layout import TWIN_OF
-from roamcheck.nodes.values.forms import ATOMS
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.objects.class_layout import TWIN_OF
+from roamcheck.nodes.objects.forms import ATOMS
+from roamcheck.nodes.objects.references import References
 
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
 UNSET = object()

@@ -14,8 +14,8 @@ from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
+from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.values.identity import SCALARS, attributes
-from roamcheck.nodes.values.text import Verbatim
 
 from .clock_readings import Elapsed, Instant
 from .settings import Settings

@@ -16,8 +16,8 @@ from contextvars import Context, ContextVar, Token
 from types import GenericAlias
 from typing import Any
 
+from roamcheck.nodes.objects.interpreter import WORD, read_bytes
 from roamcheck.nodes.runtime import Reader
-from roamcheck.nodes.values.interpreter import WORD, read_bytes
 
 from .clock import Clock
 from .clock_readings import Elapsed, Instant

@@ -18,7 +18,7 @@ from roamcheck.checker.core.verdicts.verdict import path_of
 from roamcheck.checker.spark import engine as spark
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.nodes.errors import RebuildModel
-from roamcheck.nodes.values.snapshot import is_snapshot
+from roamcheck.nodes.snapshot import is_snapshot
 from support import random_networks, sparse_networks, symmetric_networks
 from support.local_cluster import PicklingCluster
 

@@ -15,9 +15,7 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.core.engines import auto
-from roamcheck.checker.core.engines.compiled import workers
-from roamcheck.checker.core.engines.compiled.reduction import reduced_search
-from roamcheck.checker.core.engines.compiled.storage import memory
+from roamcheck.checker.core.engines.compiled import memory, reduced_search, workers
 from roamcheck.checker.core.verdicts.verdict import Holds, Violated
 from roamcheck.checker.pubsub.scenario_files import bundled_scenarios
 from roamcheck.model.scenario import WORLDS

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import ALL, Network, Node, check, search
-from roamcheck.app.commands.results import Reporter
+from roamcheck.app.results import Reporter
 from roamcheck.checker.core.engines import auto, handover
 from roamcheck.checker.core.results import early
 from roamcheck.checker.core.search import reference

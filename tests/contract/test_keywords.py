@@ -86,7 +86,7 @@ REACHES = {
     "checkpoint": ENGINE,
     "strict": "roamcheck.checker.core.check.Check",
     "audit": "roamcheck.checker.core.check.Check",
-    "resume": "roamcheck.checker.core.engines.compiled.storage.checkpoint.Checkpoint",
+    "resume": "roamcheck.checker.core.engines.compiled.checkpoint.Checkpoint",
     "seconds": SAMPLER,
     "targets": "roamcheck.checker.explorer.sampling.hypothesis_guide.guided",
 }

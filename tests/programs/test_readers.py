@@ -8,8 +8,8 @@ import weakref
 import pytest
 
 from roamcheck import Program
-from roamcheck.nodes.values.freezing import UnsupportedState, freeze
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
+from roamcheck.nodes.objects.references import References
 
 VARIABLE = contextvars.ContextVar("variable")
 

@@ -17,7 +17,8 @@ import pytest
 
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled.storage import memory, shard
+from roamcheck.checker.core.engines.compiled import memory
+from roamcheck.checker.core.engines.compiled.storage import shard
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.support import system_memory
 from roamcheck.checker.core.verdicts.verdict import Violated

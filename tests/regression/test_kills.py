@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled.storage.checkpoint import Checkpoint
+from roamcheck.checker.core.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.core.verdicts.verdict import Exploration
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from support import local_cluster

@@ -12,7 +12,6 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.app import report
-from roamcheck.app.commands.results import save_traces, trace_folder
 from roamcheck.app.options import (
     CheckOptions,
     EnumerationOptions,
@@ -21,6 +20,7 @@ from roamcheck.app.options import (
     require_z3,
     to_config,
 )
+from roamcheck.app.results import save_traces, trace_folder
 from roamcheck.checker.core.check import check_system
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.support.options import EngineOptions
@@ -43,7 +43,7 @@ from .options import CLIENT_SIZES, MAX_CANDIDATES, SIZES
 
 if TYPE_CHECKING:
     from roamcheck.checker.explorer.enumeration.batch import BatchSummary
-    from roamcheck.checker.pubsub.coverage.causes import Cause
+    from roamcheck.checker.pubsub.causes import Cause
     from roamcheck.model.scenario import Scenario
 
 

@@ -12,8 +12,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app import report
-from roamcheck.app.commands.sweep import SPARK_OPTIONS, require_pyarrow
-from roamcheck.app.commands.sweep_report import local_folder, spark_properties
 from roamcheck.app.figures import write_figures
 from roamcheck.app.options import (
     SEED,
@@ -22,6 +20,12 @@ from roamcheck.app.options import (
     parse_assignments,
     refuse,
     warn_unused,
+)
+from roamcheck.app.sweep_options import (
+    SPARK_OPTIONS,
+    local_folder,
+    require_pyarrow,
+    spark_properties,
 )
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.verdicts.verdict import ExitCode

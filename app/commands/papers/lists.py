@@ -133,7 +133,7 @@ def scenario_rows() -> list[dict[str, Any]]:
 
 
 def mutant_rows() -> list[dict[str, Any]]:
-    from roamcheck.checker.pubsub.coverage.mutants import as_rows
+    from roamcheck.checker.pubsub.mutants import as_rows
 
     return as_rows()
 

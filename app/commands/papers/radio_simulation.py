@@ -15,7 +15,7 @@ from roamcheck.checker.core.storage.files import write_text
 from roamcheck.checker.core.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.core.verdicts.verdict import ExitCode
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.pubsub.mutants import apply
 from roamcheck.checker.pubsub.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.model.scenario import to_toml
 from roamcheck.nodes.errors import UsageError

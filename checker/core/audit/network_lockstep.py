@@ -12,7 +12,7 @@ from roamcheck.checker.core.live.structure import Comparison, Difference, shape_
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values.snapshot import Packet, is_snapshot, unpack
+from roamcheck.nodes.snapshot import Packet, is_snapshot, unpack
 
 from .lockstep import Claims, Disagrees, Lockstep, Position
 

@@ -20,8 +20,8 @@ from roamcheck.model.compiler.channels import payload
 from roamcheck.model.interface import Model, Slot, State
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.segments import Segment
+from roamcheck.nodes.snapshot import is_snapshot, unpack
 from roamcheck.nodes.values.identity import attributes, identity
-from roamcheck.nodes.values.snapshot import is_snapshot, unpack
 
 from .growth import GrownPart, RuntimeDiagnosis, is_rising, per_round
 

@@ -18,6 +18,7 @@ from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.core.support.text import escape_controls, wrap_words
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.traces.widened import ImpossibleTiming
+from roamcheck.checker.core.verdicts.conflict import Conflict
 from roamcheck.checker.core.verdicts.diagnosis import Diagnosis, limit_text
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.verdict import Progress
@@ -28,7 +29,7 @@ from roamcheck.nodes.errors import RoamcheckError
 from .deadline import Deadline, OutOfTime
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.timing import Conflict
+    from roamcheck.checker.core.verdicts.conflict import Conflict
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10

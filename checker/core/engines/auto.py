@@ -31,7 +31,7 @@ from .memoized.partial_order.attempt import (
 from .memoized.resumption import resume_or_start, suspend, task
 
 if TYPE_CHECKING:
-    from .compiled.storage.checkpoint import Checkpoint
+    from .compiled.checkpoint import Checkpoint
 
 COMPILE_THRESHOLD = 10_000  # a smaller model is neither reduced nor handed over
 MAX_ATTEMPT_MEMORY = 0.25  # of `max_memory`; the states of a reduced search cannot spill to disk

@@ -16,8 +16,8 @@ from typing import Any
 from roamcheck.model.classes.live import Chooser, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.packets import is_atomic
-from roamcheck.nodes.values.freezing import Form, UnsupportedState, freeze
-from roamcheck.nodes.values.thawing import thaw
+from roamcheck.nodes.objects.freezing import Form, UnsupportedState, freeze
+from roamcheck.nodes.objects.thawing import thaw
 
 from .executor import Unrepeatable
 from .live_nodes import LiveObjects, LiveState

@@ -19,9 +19,9 @@ from roamcheck.model.classes.lowering import ClassNodes, pack_moves
 from roamcheck.model.classes.packets import Packer, is_atomic
 from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
-from roamcheck.nodes.values.references import References
-from roamcheck.nodes.values.snapshot import ObjectLayer, Snapshot, unpack
+from roamcheck.nodes.snapshot import ObjectLayer, Snapshot, unpack
 
 from .executor import Unrepeatable
 from .structure import Comparison, Difference

@@ -46,8 +46,8 @@ from roamcheck.nodes.interface import NodeState, method_of
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import SendOrder
+from roamcheck.nodes.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, unpack
 from roamcheck.nodes.values.identity import ExactTuple, is_same
-from roamcheck.nodes.values.snapshot import NO_OBJECTS, ObjectLayer, is_snapshot, unpack
 
 from .executor import Executor, Unrepeatable
 from .properties import DirectProperty, DirectStepProperty

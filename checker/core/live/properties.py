@@ -20,9 +20,9 @@ from roamcheck.model.compiler.properties import (
     has_repeats,
     required_parameters,
 )
+from roamcheck.model.compiler.step_properties import StepFunction
 from roamcheck.model.interface import PropertyKind
-from roamcheck.model.step_properties import StepFunction
-from roamcheck.nodes.values.snapshot import PropertyCall, is_snapshot, node_class
+from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
 
 from .structure import Comparison
 

@@ -29,8 +29,8 @@ from types import (
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_caches import class_cache
-from roamcheck.nodes.values.class_layout import SUBSTITUTES, TWIN_OF
-from roamcheck.nodes.values.traversal import CACHED_HASH
+from roamcheck.nodes.objects.class_layout import SUBSTITUTES, TWIN_OF
+from roamcheck.nodes.objects.traversal import CACHED_HASH
 
 ATOMS = frozenset({NoneType, bool, int, str, bytes})
 SEQUENCES = (tuple, list, deque)

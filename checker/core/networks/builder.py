@@ -35,11 +35,10 @@ from roamcheck.model.compiler.properties import (
     compile_properties,
     function_label,
 )
+from roamcheck.model.compiler.step_properties import StepChecks
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network, network_runtime
-from roamcheck.model.step_properties import StepChecks
-from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.errors import (
     HandlerError,
     ModelError,
@@ -49,9 +48,10 @@ from roamcheck.nodes.errors import (
     pass_interruption,
 )
 from roamcheck.nodes.guards.barrier import keep_finalizable
+from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, RebuildWith
 from roamcheck.nodes.recording import Recorder, recorded
-from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from .buildable import BuildableNetwork

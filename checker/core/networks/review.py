@@ -19,7 +19,7 @@ from roamcheck.model.compiler.properties import (
     ambiguous_pairs,
 )
 from roamcheck.model.interface import Model
-from roamcheck.nodes.analysis.handler_code import HandlerFunction
+from roamcheck.nodes.handler_code import HandlerFunction
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.values.set_order import SkippedOrders
 

@@ -30,7 +30,7 @@ from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL, AT_RANDOM, TERMINATES, Network, network_runtime
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
-from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.snapshot import Snapshot
 
 from .alternatives import alternative_keywords
 from .assumptions import RuntimeFacts, assumed

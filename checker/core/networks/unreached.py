@@ -14,7 +14,7 @@ from roamcheck.model.compiler.moves import move_label
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Crash, Partition, Walk
-from roamcheck.nodes.analysis.handler_code import HandlerFunction, handler_code, handler_names
+from roamcheck.nodes.handler_code import HandlerFunction, handler_code, handler_names
 from roamcheck.nodes.recording import (
     BY_BUDGET,
     BY_MOVE,
@@ -25,7 +25,7 @@ from roamcheck.nodes.recording import (
     Recorder,
     blocked_by,
 )
-from roamcheck.nodes.values.snapshot import node_class
+from roamcheck.nodes.snapshot import node_class
 
 NEVER_SPENT = {
     "losses": "no message could be lost",

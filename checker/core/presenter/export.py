@@ -29,8 +29,8 @@ from roamcheck.checker.core.wording.paths import prefixes
 from roamcheck.checker.core.wording.published import message_kind
 from roamcheck.model.interface import State
 from roamcheck.nodes.interface import ClockedState, unmarked
+from roamcheck.nodes.snapshot import Packet, Snapshot
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.nodes.values.snapshot import Packet, Snapshot
 
 from .fault_text import connection_suffix, step_end
 

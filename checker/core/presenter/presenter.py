@@ -34,8 +34,8 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
+from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.values.identity import index_of, is_same
-from roamcheck.nodes.values.snapshot import Snapshot, unpack
 
 from . import fault_text
 from .replies import stray_reply_notes

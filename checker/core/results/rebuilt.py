@@ -15,7 +15,7 @@ from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.ticks import Scale, model_tick, scale_of
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values.snapshot import Snapshot
+from roamcheck.nodes.snapshot import Snapshot
 
 from .replay import Execution, execute_step, next_tick
 

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.core.wording.changes import SlotChange
-from roamcheck.model.compiler.text import stable_repr
 from roamcheck.model.history import Call, Failure, Return, client_text, values_in
 from roamcheck.model.interface import State, step_input
-from roamcheck.nodes.values.snapshot import unpack
+from roamcheck.model.text import stable_repr
+from roamcheck.nodes.snapshot import unpack
 
 from .fates import ExecutedStep
 

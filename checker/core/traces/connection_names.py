@@ -12,13 +12,13 @@ from typing import NamedTuple, Protocol
 
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.interface import Model, State, Step
-from roamcheck.nodes.analysis.handler_code import handler_code
+from roamcheck.nodes.handler_code import handler_code
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import CONNECTION_EVENTS
 from roamcheck.nodes.runtime import runtime_of
 from roamcheck.nodes.segments import Post
 from roamcheck.nodes.sends import Close
-from roamcheck.nodes.values.snapshot import node_class
+from roamcheck.nodes.snapshot import node_class
 
 from .links import ConnectionEnd, LinkSlots
 

@@ -22,11 +22,11 @@ from typing import Any
 from roamcheck import __version__
 from roamcheck.checker.core.storage import jsonlines
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1
 from roamcheck.model.interface import Model, State
+from roamcheck.model.text import digest_text
+from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, canonical
-from roamcheck.nodes.values.snapshot import Digested
 from roamcheck.nodes.violation import Violation
 
 from .links import LinkSlots
@@ -69,7 +69,7 @@ def portable_text(value: Any) -> str:
         return ascii(value._name_)
     if isinstance(value, tuple | frozenset) or is_dataclass(type(value)):
         return digest_text(value, portable_text)
-    from roamcheck.nodes.values.portable import portable_value_digest  # most models need none
+    from roamcheck.nodes.objects.portable import portable_value_digest  # most models need none
 
     return portable_value_digest(value)
 

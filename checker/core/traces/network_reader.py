@@ -14,11 +14,11 @@ from roamcheck.checker.core.storage.files import FileError
 from roamcheck.checker.core.storage.manifests import reject_newer
 from roamcheck.checker.core.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
-from roamcheck.model.compiler.text import digest_text
 from roamcheck.model.formats import NETWORK_TRACE, NETWORK_TRACE_1
 from roamcheck.model.interface import Model, State
+from roamcheck.model.text import digest_text
+from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import former_canonical
-from roamcheck.nodes.values.snapshot import Digested
 from roamcheck.nodes.violation import Violation
 
 from .network_corrections import former_states, had_label, slots_beyond

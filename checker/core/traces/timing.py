@@ -22,7 +22,7 @@ from itertools import accumulate
 from math import gcd
 from typing import NamedTuple
 
-from roamcheck.model.compiler.durations import format_microseconds
+from roamcheck.checker.core.verdicts.conflict import Conflict, Duration
 from roamcheck.model.compiler.faults.ticks import model_tick
 from roamcheck.model.interface import Model, State
 
@@ -31,27 +31,6 @@ from .differences import Constraint, Solution, solve_differences
 from .elapsed import is_tick
 
 MAX_REVISIONS = 200  # of choices; giving up reports a conflict, which only makes the search refine
-
-
-class Duration(NamedTuple):
-    """The latency or a timer, with its exact bounds in microseconds."""
-
-    name: str
-    low: int
-    high: int
-
-    def __str__(self) -> str:
-        return f"{self.name} ({format_microseconds(self.low, self.high)})"
-
-
-@dataclass(frozen=True)
-class Conflict:
-    """No real times fit the execution, because of these durations."""
-
-    durations: tuple[Duration, ...]
-
-    def __str__(self) -> str:
-        return f"no times satisfy {' and '.join(map(str, self.durations))}"
 
 
 @dataclass(frozen=True)

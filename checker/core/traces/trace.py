@@ -31,12 +31,12 @@ from roamcheck.checker.core.wording.published import message_data, message_kind
 from roamcheck.checker.core.wording.readable import fold, readable
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.faults.ticks import model_tick
-from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.interface import Model, PropertyKind, State, Step, Value
 from roamcheck.model.network import TERMINATES
+from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.values.snapshot import Snapshot, unpack
+from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.violation import Violation
 
 from .connection_names import UNNAMED, ConnectionNames

@@ -16,7 +16,7 @@ from .elapsed import is_tick
 from .trace import Trace, TraceStep
 
 if TYPE_CHECKING:
-    from .timing import Conflict
+    from roamcheck.checker.core.verdicts.conflict import Conflict
 
 
 class ImpossibleTiming(ReplayMismatch):
@@ -35,11 +35,11 @@ def in_real_time(trace: Trace) -> Trace:
     """
     if not trace.is_widened:
         return trace
-    from .timing import Conflict, solve
+    from .timing import Timing, solve
 
     trace = trace.unfolded
     timing = solve(trace.model, trace.steps, trace.loop_start)
-    if isinstance(timing, Conflict):
+    if not isinstance(timing, Timing):
         raise ImpossibleTiming(timing, sum(not is_tick(step.step) for step in trace.steps))
     steps: list[TraceStep] = []
     ticks: list[TraceStep] = []

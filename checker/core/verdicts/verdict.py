@@ -16,7 +16,7 @@ from roamcheck.nodes.violation import Violation
 from .exit_code import ExitCode as ExitCode
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.timing import Conflict
+    from .conflict import Conflict
 
 
 @dataclass(frozen=True, slots=True)

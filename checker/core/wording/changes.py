@@ -7,12 +7,12 @@ from dataclasses import dataclass, fields, is_dataclass
 from typing import Any
 
 from roamcheck.model.compiler.budget import NetworkBudget
-from roamcheck.model.compiler.text import stable_repr, stable_str
 from roamcheck.model.interface import State, Value
+from roamcheck.model.text import stable_repr, stable_str
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime, shared_runtime
+from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
-from roamcheck.nodes.values.snapshot import Snapshot
 
 from .display import display_change
 from .object_diff import diff_objects

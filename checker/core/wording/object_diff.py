@@ -14,9 +14,9 @@ from collections import Counter
 from collections.abc import Iterator
 from heapq import heappop, heappush
 
-from roamcheck.nodes.values.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUPLE, Term, links
-from roamcheck.nodes.values.snapshot import Snapshot
-from roamcheck.nodes.values.text import MAX_DEPTH, is_link, is_record
+from roamcheck.nodes.objects.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUPLE, Term, links
+from roamcheck.nodes.objects.text import MAX_DEPTH, is_link, is_record
+from roamcheck.nodes.snapshot import Snapshot
 
 from .paths import diff_paths, excerpt, format_replacement
 from .readable import ReadablePrinter, printer_of, running_timers

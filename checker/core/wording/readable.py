@@ -1,6 +1,6 @@
 """Show values as their author would write them.
 
-The texts of `nodes/values/text.py` and `model/compiler/text.py` are stored in traces and JSON, so
+The texts of `nodes/objects/text.py` and `model/text.py` are stored in traces and JSON, so
 they cannot change. These are for display only, and nothing may store or compare them.
 """
 
@@ -18,15 +18,15 @@ from typing import Any
 from weakref import WeakSet
 
 from roamcheck.checker.core.support.text import escape_controls
-from roamcheck.model.compiler.text import ADDRESS
+from roamcheck.model.text import ADDRESS
 from roamcheck.nodes.errors import Interruption
-from roamcheck.nodes.values.class_layout import class_layout
-from roamcheck.nodes.values.forms import LINK, MAPPING, OBJECT, Form, Record, Term
+from roamcheck.nodes.objects.class_layout import class_layout
+from roamcheck.nodes.objects.forms import LINK, MAPPING, OBJECT, Form, Record, Term
+from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.objects.text import FormPrinter, is_link, is_record
+from roamcheck.nodes.objects.thawing import thaw
+from roamcheck.nodes.snapshot import Digested, Snapshot, node_class
 from roamcheck.nodes.values.identity import SCALARS
-from roamcheck.nodes.values.references import References
-from roamcheck.nodes.values.snapshot import Digested, Snapshot, node_class
-from roamcheck.nodes.values.text import FormPrinter, is_link, is_record
-from roamcheck.nodes.values.thawing import thaw
 
 from .paths import prefixes
 from .published import message_kind, message_text

@@ -20,8 +20,8 @@ from roamcheck.checker.core.support.options import EngineOptions
 from roamcheck.checker.core.verdicts.unreached import UnfiredMove
 from roamcheck.checker.core.verdicts.verdict import ExitCode, Violated
 from roamcheck.checker.loader import scenario_system
+from roamcheck.checker.pubsub.causes import Cause, CauseFinder
 from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.coverage.causes import Cause, CauseFinder
 from roamcheck.model.scenario import Scenario
 from roamcheck.spec.properties import PROPERTIES
 

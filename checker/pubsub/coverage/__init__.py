@@ -1,4 +1,4 @@
-"""Coverage and mutation testing for the algorithms in `spec.protocols.ALGORITHMS`.
+"""Coverage of the algorithms in `spec.protocols.ALGORITHMS`.
 
 Tags in their source map Python lines to line numbers in the papers. `instrumentation.py` compiles
 modified copies of the modules, on which branch coverage (`guards.py`), line coverage and mutants

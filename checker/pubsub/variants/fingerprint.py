@@ -13,7 +13,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, origin_of
-from roamcheck.nodes.analysis.reachability import WRAPPERS
+from roamcheck.nodes.guards.reachability import WRAPPERS
 from roamcheck.nodes.guards.watches import read_cell
 
 SCALARS = (type(None), bool, int, float, complex, str, bytes)

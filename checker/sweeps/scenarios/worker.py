@@ -8,8 +8,8 @@ from functools import cache
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.verdicts.verdict import Violated
+from roamcheck.checker.pubsub.causes import CauseFinder
 from roamcheck.checker.pubsub.config import ScenarioConfig
-from roamcheck.checker.pubsub.coverage.causes import CauseFinder
 from roamcheck.checker.pubsub.coverage.line_coverage import LineCoverage
 from roamcheck.checker.pubsub.system import ScenarioSystem
 from roamcheck.checker.sweeps.jobs import Job, signature

@@ -12,7 +12,7 @@ import pytest
 
 import roamcheck
 from roamcheck import Network, Tell
-from roamcheck.checker.core.engines.compiled.storage import memory
+from roamcheck.checker.core.engines.compiled import memory
 from roamcheck.checker.core.loading import watchdog
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.support import system_memory

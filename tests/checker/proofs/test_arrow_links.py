@@ -22,7 +22,7 @@ from roamcheck.checker.proofs.arrow_links import (
 )
 from roamcheck.checker.proofs.induction import InductionResult
 from roamcheck.checker.proofs.symbolic import Oracle
-from roamcheck.checker.pubsub.coverage.mutants import apply
+from roamcheck.checker.pubsub.mutants import apply
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.spec.messages import LOST, BrokerId, SubscriberId, Timestamp
 from roamcheck.spec.protocols import PROTOCOLS

@@ -272,7 +272,7 @@ def test_client_messages_preserve_well_formed_and_timestamp_invariants(bounded):
 def test_a_mutant_that_breaks_a_local_property_has_a_counterexample(
     mutant, steps, name, violates_property
 ):
-    from roamcheck.checker.pubsub.coverage.mutants import apply
+    from roamcheck.checker.pubsub.mutants import apply
 
     u = Universe(PROTOCOLS["mft-pubsub"], PRINTED, {}, apply(mutant), name == TIMESTAMP_BOUND)
     result = induct(restricted_to(u, *steps), (name,))

@@ -17,7 +17,7 @@ import pytest
 from roamcheck.checker.spark.codec import CorruptDataError, ValueCodec
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.values.forms import NATIVE, OBJECT, REFERENCE, TUPLE, form_bytes
+from roamcheck.nodes.objects.forms import NATIVE, OBJECT, REFERENCE, TUPLE, form_bytes
 from roamcheck.nodes.values.identity import ExactTuple, is_same
 from roamcheck.nodes.values.sets import SetView
 

@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck import ModelError, Network, Node, Tell, check, replay
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.objects.references import References
 from support.class_nodes import Program
 
 received = []  # has the name of an attribute, but only a property uses it

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck.nodes.guards.purity import REPEATED_CALLS, Guards
-from roamcheck.nodes.values.references import References
+from roamcheck.nodes.objects.references import References
 
 IMPORTS = """
 import collections, contextlib, copy, datetime, enum, functools, os, queue, string, sys, time, types

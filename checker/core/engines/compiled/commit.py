@@ -15,9 +15,9 @@ import numpy as np
 from roamcheck.model.interface import PropertyKind
 from roamcheck.native import extension as kernels
 
-from .arrays import U8, U16, U32
-from .candidates import Candidates
 from .expand import BatchExpander
+from .storage.arrays import U8, U16, U32
+from .storage.candidates import Candidates
 from .storage.store import Chunk
 
 Result = TypeVar("Result")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from .arrays import Integers, StateVectors
 from .expand import BatchExpander
 from .reconstruct import materialise_candidates
+from .storage.arrays import Integers, StateVectors
 from .storage.store import Chunk
 from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES
 

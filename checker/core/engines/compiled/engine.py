@@ -30,15 +30,15 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model, PropertyKind, Slot, Value
 
-from .cycles.liveness import check_expanded, has_liveness
-from .cycles.quiescence import QuiescenceChecker
-from .cycles.termination import Cycles, check_termination, no_cycles
-from .reduction.reduced_search import is_reduction_worthwhile, run_to_completion, shorten
+from .checkpoint import Checkpoint
+from .graphs.quiescence import QuiescenceChecker
+from .liveness import check_expanded, has_liveness
+from .memory import NO_MEMORY
+from .reduced_search import is_reduction_worthwhile, run_to_completion, shorten
 from .search import CompiledSearch
-from .storage.checkpoint import Checkpoint
-from .storage.memory import NO_MEMORY
 from .storage.store import StoreError
 from .tables.value_table import Memos
+from .termination import Cycles, check_termination, no_cycles
 
 
 def explore(

@@ -18,13 +18,13 @@ import numpy as np
 from roamcheck.model.interface import Model, Slot, StepConstraint, Value
 from roamcheck.native import extension as kernels
 
-from .arrays import I64, U8, U16, U32, Integers, StateVectors
-from .candidates import CACHE_LINE_WORDS, Candidates, LookupCache, aligned_zeros
-from .predicates import BatchFunction
+from .memory import MemoryManager
 from .state_graph import StateGraph
-from .storage.memory import MemoryManager
+from .storage.arrays import I64, U8, U16, U32, Integers, StateVectors
+from .storage.candidates import CACHE_LINE_WORDS, Candidates, LookupCache, aligned_zeros
 from .storage.store import Chunk
 from .tables.model_tables import Tables
+from .tables.predicates import BatchFunction
 from .tables.step_tables import CONSTRAINT_PASSES, CONSTRAINT_PRUNES, CONSTRAINT_RAISES
 from .tables.value_table import Memos
 from .workers import MIN_PARALLEL_CHEAP_ROWS, MIN_PARALLEL_ROWS

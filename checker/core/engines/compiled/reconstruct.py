@@ -13,8 +13,8 @@ import numpy as np
 
 from roamcheck.native import extension as kernels
 
-from .arrays import U32, Integers, StateVectors
 from .expand import BatchExpander
+from .storage.arrays import U32, Integers, StateVectors
 from .storage.shard import Shard, shard_addresses
 from .storage.store import Chunk, concatenate_chunks
 from .workers import MIN_PARALLEL_CHEAP_ROWS

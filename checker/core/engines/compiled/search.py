@@ -30,15 +30,15 @@ from roamcheck.checker.core.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 from roamcheck.native import extension as kernels
 
-from .arrays import I64, Integers
-from .candidates import Candidates, ExpandedBatch
+from .checkpoint import Checkpoint
 from .commit import NewStates, SafetyChecker, build_new_states
 from .constraint import prune_candidates
 from .debug import validate_batch
 from .expand import MAX_STATES, BatchExpander
 from .reconstruct import chunk_from_rows
 from .state_graph import StateGraph
-from .storage.checkpoint import Checkpoint
+from .storage.arrays import I64, Integers
+from .storage.candidates import Candidates, ExpandedBatch
 from .storage.store import Chunk, SpilledChunk, concatenate_chunks
 from .symmetry import OrbitFingerprints
 from .tables.model_tables import COMMIT_VIEW

@@ -19,14 +19,14 @@ from roamcheck.checker.core.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model, State, fire, state_after
 
-from .arrays import U64, Integers, Mask
-from .cycles import scc
-from .cycles.quiescence import QuiescenceChecker
 from .estimate import estimate_total_states
-from .reduction.stubborn import Reduction
+from .graphs import scc
+from .graphs.quiescence import QuiescenceChecker
+from .storage.arrays import U64, Integers, Mask
 from .storage.store import Chunk, SpillableLog, SpilledChunk
 from .storage.visited import VisitedSet
 from .tables.model_tables import Tables, tables_for
+from .tables.stubborn import Reduction
 from .tables.value_table import Memos
 from .workers import Workers
 

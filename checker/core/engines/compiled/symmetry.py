@@ -9,9 +9,9 @@ import numpy as np
 
 from roamcheck.native.extension import canonical_fingerprints
 
-from .arrays import U64, StateVectors
 from .expand import BatchExpander
 from .reconstruct import materialise_candidates
+from .storage.arrays import U64, StateVectors
 from .storage.store import Chunk
 from .tables.column import Column
 

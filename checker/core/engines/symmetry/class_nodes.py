@@ -7,9 +7,9 @@ from typing import Any
 from roamcheck.model.classes.calls import NodeDefinition
 from roamcheck.model.classes.lowering import Lowering
 from roamcheck.model.classes.merging import MergedSnapshot
-from roamcheck.nodes.values.forms import RECORD_LENGTH, TUPLE, Form, Term, UnsupportedState
+from roamcheck.nodes.objects.forms import RECORD_LENGTH, TUPLE, Form, Term, UnsupportedState
+from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.values.identity import canonical, is_same
-from roamcheck.nodes.values.thawing import thaw
 
 from .applicability import SymmetryUnavailable
 from .orbits import asymmetry

@@ -13,8 +13,8 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
-from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.network import Change
+from roamcheck.model.text import stable_str
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import FIFO, Note, Raised

@@ -11,8 +11,8 @@ from typing import Any
 from roamcheck.nodes.class_caches import class_cache
 from roamcheck.nodes.interface import MarkedState, NodeState, unmarked
 from roamcheck.nodes.sends import ResetTimer
+from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.values.identity import SCALARS, attributes, is_standard, memoize
-from roamcheck.nodes.values.snapshot import Digested
 
 from .applicability import SymmetryUnavailable
 

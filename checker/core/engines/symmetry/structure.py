@@ -16,8 +16,8 @@ from roamcheck.model.compiler.faults.crashes import REMAINING as CRASHES
 from roamcheck.model.compiler.faults.disconnects import REMAINING as DISCONNECTS
 from roamcheck.model.compiler.layout import BUDGET, ORIGIN, RestartOrigin, SlotName
 from roamcheck.model.compiler.network_layout import NetworkLayout, slot_label
-from roamcheck.model.compiler.text import stable_str
 from roamcheck.model.network import Move, Partition
+from roamcheck.model.text import stable_str
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity, is_same
 

@@ -26,10 +26,10 @@ from roamcheck.checker.explorer.enumeration.space import (
     ScenarioSize,
     to_scenario,
 )
+from roamcheck.checker.pubsub.causes import Cause
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.coverage.causes import Cause
 from roamcheck.checker.pubsub.coverage.line_tags import Lines
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS
+from roamcheck.checker.pubsub.mutants import MUTANTS
 from support.commands import roamcheck
 from support.ideal_world import ideal_config
 

@@ -8,7 +8,7 @@ from roamcheck import Network, Node, Tell, check
 from roamcheck.checker.core.engines.memoized import memo_tables, predicate_memo
 from roamcheck.model.classes import table, views
 from roamcheck.model.compiler import projections
-from roamcheck.nodes.values import thawing, traversal
+from roamcheck.nodes.objects import thawing, traversal
 
 pytestmark = pytest.mark.integration
 

@@ -5,8 +5,7 @@ from contextlib import nullcontext
 import pytest
 
 from roamcheck import check, load, search
-from roamcheck.checker.core.engines.compiled import workers
-from roamcheck.checker.core.engines.compiled.storage import memory
+from roamcheck.checker.core.engines.compiled import memory, workers
 from roamcheck.checker.spark import engine as spark
 from support.local_cluster import PicklingCluster, comparable_result
 

@@ -8,9 +8,9 @@ import pytest
 
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled.candidates import Candidates
-from roamcheck.checker.core.engines.compiled.cycles import liveness
-from roamcheck.checker.core.engines.compiled.storage import recording
+from roamcheck.checker.core.engines.compiled import liveness
+from roamcheck.checker.core.engines.compiled.graphs import recording
+from roamcheck.checker.core.engines.compiled.storage.candidates import Candidates
 from roamcheck.checker.core.engines.compiled.storage.store import Chunk
 from roamcheck.checker.core.liveness import lasso, properties
 from roamcheck.checker.core.search import reference

@@ -14,8 +14,7 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled import workers
-from roamcheck.checker.core.engines.compiled.storage import memory
+from roamcheck.checker.core.engines.compiled import memory, workers
 from roamcheck.checker.core.liveness import properties
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import (

@@ -18,7 +18,8 @@ from roamcheck.checker.core.results.replay import (
 from roamcheck.checker.core.traces.countdowns import without_countdowns
 from roamcheck.checker.core.traces.differences import Constraint, solve_differences
 from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.timing import Conflict, Timing, solve
+from roamcheck.checker.core.traces.timing import Timing, solve
+from roamcheck.checker.core.verdicts.conflict import Conflict
 from roamcheck.model.compiler.faults import ticks
 from roamcheck.model.compiler.faults.ticks import Scale, model_tick
 from roamcheck.model.interface import Disabled, fire

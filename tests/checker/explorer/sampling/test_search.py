@@ -17,7 +17,7 @@ import pytest
 
 from roamcheck import load, search
 from roamcheck.app.commands.search import progress_text
-from roamcheck.app.deprecated.models import system_of
+from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.traces.violations import ReferenceSpace
@@ -33,7 +33,7 @@ from roamcheck.checker.explorer.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampling.sampler import Run, Sampler, SamplingProgress, StopSampling
 from roamcheck.checker.explorer.sampling.shrinking import shrink
 from roamcheck.checker.loader import scenario_system
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, bundled_config
+from roamcheck.checker.pubsub.mutants import MUTANTS, bundled_config
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.model.interface import (
     Footprint,

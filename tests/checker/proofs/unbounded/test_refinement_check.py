@@ -13,7 +13,7 @@ from roamcheck.checker.proofs.unbounded.protocol import STEPS
 from roamcheck.checker.proofs.unbounded.refinement_check import check_refinement
 from roamcheck.checker.proofs.unbounded.state import VARIABLES
 from roamcheck.checker.pubsub.config import make_config
-from roamcheck.checker.pubsub.coverage.mutants import MUTANTS, protocols_of
+from roamcheck.checker.pubsub.mutants import MUTANTS, protocols_of
 from roamcheck.checker.pubsub.scenario_files import load_scenario
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.messages import PubFor, Turn

@@ -1,1 +1,1 @@
-"""Where a search keeps its states and edges: in memory, spilled to disk, or in a checkpoint."""
+"""Where a search keeps its states and edges: in memory, or spilled to disk."""

@@ -8,9 +8,9 @@ from typing import BinaryIO
 import numpy as np
 from numpy.typing import NDArray
 
-from roamcheck.checker.core.engines.compiled.arrays import U32
 from roamcheck.native.extension import ShardAddresses, rehash_shard
 
+from .arrays import U32
 from .store import anonymous_file, read, write
 
 MAX_LOAD_FACTOR = 0.75

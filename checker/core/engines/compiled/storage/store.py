@@ -19,7 +19,7 @@ from typing import Any, BinaryIO, cast
 import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
-from roamcheck.checker.core.engines.compiled.arrays import U16, U64, Integers, StateVectors
+from .arrays import U16, U64, Integers, StateVectors
 
 
 class StoreError(Exception):

@@ -15,10 +15,10 @@ from typing import Any
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.arrays import I64, Mask
-from roamcheck.checker.core.engines.compiled.candidates import Candidates
 from roamcheck.native import extension as kernels
 
+from .arrays import I64, Mask
+from .candidates import Candidates
 from .shard import Shard, shard_addresses
 
 

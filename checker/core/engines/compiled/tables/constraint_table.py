@@ -6,11 +6,11 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.arrays import Integers, Mask, StateVectors
-from roamcheck.checker.core.engines.compiled.predicates import BatchPredicates
+from roamcheck.checker.core.engines.compiled.storage.arrays import Integers, Mask, StateVectors
 from roamcheck.model.interface import Predicate, Slot
 
 from .column import Column
+from .predicates import BatchPredicates
 
 # Where a reaction leads from a state inside the constraint. UNDECIDED: the values that it writes
 # decide that, but it has not fired yet. VARIES: it depends on the rest of the state.

@@ -13,7 +13,6 @@ from threading import Lock
 
 import numpy as np
 
-from roamcheck.checker.core.engines.compiled.predicates import BatchPredicates
 from roamcheck.model.effects import Effect, StepGroup
 from roamcheck.model.interface import Model, Slot, SlotItem, Value
 from roamcheck.native.extension import APPENDS, FAILED
@@ -23,6 +22,7 @@ from .check_tables import CheckTables
 from .column import Column
 from .constraint_table import ConstraintTable
 from .lookup import LookupTrie
+from .predicates import BatchPredicates
 from .value_table import Memos, Row, ValueTable
 
 

@@ -13,11 +13,10 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled import search, workers
+from roamcheck.checker.core.engines.compiled import memory, search, workers
 from roamcheck.checker.core.engines.compiled.commit import build_new_states
-from roamcheck.checker.core.engines.compiled.reduction.reduced_search import run_to_completion
+from roamcheck.checker.core.engines.compiled.reduced_search import run_to_completion
 from roamcheck.checker.core.engines.compiled.search import CompiledSearch
-from roamcheck.checker.core.engines.compiled.storage import memory
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Exploration, Violated
 from roamcheck.checker.pubsub.scenario_files import load_scenario

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from roamcheck import Crash, LinkDown, Network, Node, check
-from roamcheck.checker.core.engines.compiled import predicates
-from roamcheck.checker.core.engines.compiled.storage import memory
+from roamcheck.checker.core.engines.compiled import memory
+from roamcheck.checker.core.engines.compiled.tables import predicates
 from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.model.interface import Predicate
 from roamcheck.nodes.violation import Violation

@@ -20,12 +20,12 @@ from roamcheck import load
 from roamcheck.checker.core import checkpoints
 from roamcheck.checker.core.engines import auto
 from roamcheck.checker.core.engines.compiled import engine as compiled
-from roamcheck.checker.core.engines.compiled import state_graph
+from roamcheck.checker.core.engines.compiled import memory, state_graph
+from roamcheck.checker.core.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.core.engines.compiled.estimate import estimate_total_states
-from roamcheck.checker.core.engines.compiled.storage import memory, store
-from roamcheck.checker.core.engines.compiled.storage.checkpoint import Checkpoint
+from roamcheck.checker.core.engines.compiled.memory import MemoryLimitTooLow, MemoryManager
+from roamcheck.checker.core.engines.compiled.storage import store
 from roamcheck.checker.core.engines.compiled.storage.manifest import CheckpointError
-from roamcheck.checker.core.engines.compiled.storage.memory import MemoryLimitTooLow, MemoryManager
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.verdicts.verdict import Exploration, Unknown, Violated
 from roamcheck.checker.pubsub.scenario_files import load_scenario
@@ -227,7 +227,7 @@ def run_check(*arguments: str, cwd: Path, **options: Any) -> subprocess.Complete
 KILLED = """
 import os, signal, sys
 from roamcheck.app.cli import main
-from roamcheck.checker.core.engines.compiled.storage.checkpoint import Checkpoint
+from roamcheck.checker.core.engines.compiled.checkpoint import Checkpoint
 
 def save_or_die(self, search, save=Checkpoint.save):
     save(self, search)

@@ -1,0 +1,120 @@
+"""The deprecated `search --generate N`: find a small random scenario that violates a property."""
+
+from __future__ import annotations
+
+from functools import partial
+from random import Random
+
+from roamcheck.app import api, report
+from roamcheck.app.options import SearchOptions, given_options, load_target, reject_options
+from roamcheck.checker.core.storage.files import write_text
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.explorer.enumeration.space import EnumerationBounds, ScenarioSize
+from roamcheck.checker.explorer.sampling import search
+from roamcheck.checker.pubsub.config import split_protocol
+from roamcheck.checker.pubsub.random_scenarios import GenerationLimits, draw_scenario
+from roamcheck.model.scenario import Scenario, to_toml
+from roamcheck.model.scenario.serializer import as_json_output
+from roamcheck.nodes.errors import UsageError
+from roamcheck.spec.protocols import PROTOCOLS
+
+from . import generation
+from .enumerate import parse_kinds
+
+
+def draw_scenarios(options: SearchOptions) -> list[Scenario]:
+    """Return the random scenarios, smallest first."""
+    count = options["generate"] or 0
+    protocol, _ = split_protocol(options["protocol"] or "mft-pubsub")
+    if protocol not in PROTOCOLS:
+        raise UsageError(f"unknown protocol {protocol!r}; choose from {', '.join(PROTOCOLS)}")
+    if given_options(["moves", "kinds"]):
+        reject_options(["budget"], "cannot be used with --moves or --kinds")
+    if not generation.repeats_old_seed(["seed", "budget"], ["moves", "kinds"]):
+        return sorted(draw_scripted(options, count, protocol), key=size)
+    bounds = GenerationLimits(count, options["brokers"], options["subscribers"], options["budget"])
+    make = partial(draw_scenario, limits=bounds, protocol=protocol)
+    if options["strategy"] == "hypothesis":
+        scenarios: list[Scenario] = search.import_hypothesis_guide().generate_examples(
+            make, count, options["seed"]
+        )
+    else:
+        random = Random(options["seed"])
+        scenarios = [make(random.randrange) for _ in range(count)]
+    return sorted(scenarios, key=size)
+
+
+def draw_scripted(options: SearchOptions, count: int, protocol: str) -> list[Scenario]:
+    """Return scenarios with scripted moves. `--brokers` and `--subscribers` are upper bounds."""
+    sizes = tuple(
+        ScenarioSize(brokers=brokers, subscribers=subscribers, moves=moves)
+        for brokers in range(2, options["brokers"] + 1)
+        for subscribers in range(1, options["subscribers"] + 1)
+        for moves in options["moves"]
+    )
+    bounds = EnumerationBounds(sizes, parse_kinds(options["kinds"]))
+    return generation.draw_scenarios(
+        generation.with_default_moves(bounds, [protocol]),
+        count,
+        options["seed"],
+        hypothesis=options["strategy"] == "hypothesis",
+    )
+
+
+def size(scenario: Scenario) -> tuple[int, int, int]:
+    """Return a sort key: the numbers of brokers, of subscribers, and of moves."""
+    free = scenario.free
+    moves = len(scenario.moves) + free.publish + free.broker_moves + free.client_moves
+    return len(scenario.brokers), len(scenario.subscribers), moves
+
+
+def find_failing_scenario(
+    options: SearchOptions, lines: report.JsonLines, folder: TraceFolder | None
+) -> tuple[Scenario, str] | None:
+    """Report and return the smallest drawn scenario that fails, with the violated property."""
+    report.warn("warning: --generate is deprecated; use `check --enumerate` or `sweep --generate`")
+    scenarios = draw_scenarios(options)
+    runs = options["examples"]
+    seed = options["seed"]
+
+    def violated(scenario: Scenario, properties: tuple[str, ...]) -> list[str]:
+        """Sample the scenario, and return the required properties that it violates."""
+        system = load_target(scenario, {**options, "properties": properties})
+        result = api.search(
+            system, strategy="swarm", examples=runs, steps=options["steps"], seed=seed
+        )
+        if result.stats.interrupted:
+            raise KeyboardInterrupt
+        return [name for name in result.traces if result[name].required]
+
+    with report.status("generating") as show:
+        for count, scenario in enumerate(scenarios, 1):
+            show(f"{count:,} of {len(scenarios):,} scenarios")
+            for name in violated(scenario, options["properties"]):
+                if violated(scenario, (name,)):  # as the search that follows will check it
+                    report_scenario(scenario, name, count, lines, folder)
+                    return scenario, name
+    bound = (
+        f"{len(scenarios):,} scenarios of at most {options['brokers']} brokers,"
+        f" {runs:,} runs of each by swarm, seed {seed}"
+    )
+    lines.add({"scenario": None, "drawn": len(scenarios), "bound": bound})
+    if not lines.quiet:
+        report.say(f"nothing was found within {bound}")
+    return None
+
+
+def report_scenario(
+    scenario: Scenario,
+    violated: str,
+    count: int,
+    lines: report.JsonLines,
+    folder: TraceFolder | None,
+) -> None:
+    """Print and save the `count`th random scenario, which violates the property `violated`."""
+    data = as_json_output(scenario)
+    lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
+    if not lines.quiet:
+        report.say(f"scenario {count:,} violates {violated}:\n\n{to_toml(scenario)}")
+    if folder is not None:
+        write_text(folder.path / f"{scenario.name}.toml", to_toml(scenario))

@@ -1,1 +1,0 @@
-"""Deprecated features of earlier releases, kept as thin layers over current code."""

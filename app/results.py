@@ -1,0 +1,288 @@
+"""What the searching commands share: go through the targets, save traces, and print results."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from roamcheck.checker.core.results.early import EarlyViolation
+from roamcheck.checker.core.results.result import COLUMNS, Result
+from roamcheck.checker.core.storage.filenames import safe_stem
+from roamcheck.checker.core.storage.files import FileError, exists, require_writable_folder
+from roamcheck.checker.core.support.text import plural, text_width
+from roamcheck.checker.core.traces.folder import TraceFolder
+from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.verdicts.exit_code import ExitCode, worst
+from roamcheck.checker.loader import takes_params
+from roamcheck.nodes.errors import RoamcheckError
+
+from . import report
+from .handler_output import HandlerOutput, output_of
+from .options import refuse, refuse_target, warn_unused
+from .output import print_message
+
+DEFAULT_FOLDER = "roamcheck-traces"
+
+
+class SavedTrace(NamedTuple):
+    priority: tuple[int, ...]  # `--open` shows the lowest
+    path: Path
+    trace: Trace
+
+
+class Reporter:
+    """The output of one command: JSON lines, trace files and text."""
+
+    def __init__(
+        self, json_to: str | None, traces: str | None, tell: str, saves_traces: bool = True
+    ) -> None:
+        """Prepare the output for the options `--json`, `--traces` and `--tell`.
+
+        `json_to` is a file, or "-" for standard output. `traces` is the folder for trace files.
+        `tell` says which counterexamples to print: "shortest", "all" or "none". An unwritable
+        folder raises FileError only if the user named it.
+        """
+        self.lines = report.JsonLines(json_to)
+        self.tell = tell
+        self.hides_output = True  # what handlers print and log during a search
+        self.output = HandlerOutput()
+        self.has_shown_trace = False
+        self.folder: TraceFolder | None = None  # None: traces are not saved
+        self.codes: list[ExitCode] = []  # of the targets so far, and of failures to save
+        self.has_printed = False  # whether the next heading needs a blank line before it
+        self.saved: list[SavedTrace] = []
+        # The violations that have been announced and are in no result yet, with their files.
+        self.announced: dict[str, Path | None] = {}
+        if self.lines.quiet and tell != "none":
+            warn_unused(["tell"], "with --json -")
+        # With `--json -`, traces are saved only if `--traces` asks for them.
+        if not saves_traces or (traces is None and self.lines.quiet):
+            return
+        try:
+            require_writable_folder(Path(traces or DEFAULT_FOLDER))
+            self.folder = TraceFolder(Path(traces or DEFAULT_FOLDER))
+        except FileError as error:
+            if traces is not None:
+                raise
+            report.warn(f"warning: {error}; no traces are written")
+
+    @contextmanager
+    def model_output(self) -> Iterator[None]:
+        """Hide what the model prints and logs, or else keep it off standard output."""
+        with (
+            report.redirect_model_output(),
+            self.output.diverted() if self.hides_output else nullcontext(),
+        ):
+            yield
+
+    def for_each(
+        self,
+        targets: Sequence[str],
+        params: Sequence[str],
+        run: Callable[[str, Sequence[str]], ExitCode],
+    ) -> ExitCode:
+        """Call `run` with each target and its `--set` values, and return the worst exit code.
+
+        A bad target is reported, and the others still run.
+        """
+        for target in targets:
+            # Only Python models take `--set`. If the targets include one, scenarios ignore it.
+            is_skipped = params and not takes_params(target) and any(map(takes_params, targets))
+            if is_skipped:
+                report.warn(f"warning: --set has no effect on the scenario {target}")
+            try:
+                self.codes.append(run(target, () if is_skipped else params))
+            except RoamcheckError as error:
+                self.codes.append(refuse_target(target, error, self.lines))
+            self.withdraw_announced()
+            if ExitCode.INTERRUPTED in self.codes:
+                report.warn("interrupted; the results are partial")
+                break
+        if self.output.has_output and not self.has_shown_trace:
+            report.warn("note: the handlers' output is hidden; check --debug shows it")
+        self.lines.close()
+        return worst(self.codes)
+
+    def announce(
+        self, violations: Sequence[EarlyViolation], can_stop: bool = True, name_world: bool = False
+    ) -> None:
+        """Save and report violations while the search goes on. `record` replaces their files.
+
+        `can_stop` says that the command has the option `--first`. See `record` for `name_world`.
+        """
+        is_first = not self.announced
+        for violation in violations:
+            name = violation.name
+            trace = violation.trace
+            path = None
+            if self.folder is not None and (stem := trace_stem(trace, name, name_world)):
+                with suppress(FileError):  # `record` reports it, if it persists
+                    path = self.folder.save(trace, stem, is_final=False)
+            self.announced[name] = path
+            when = f" after {plural(violation.states, 'state')}" if violation.states else ""
+            where = path or f"in {trace.system.name}"
+            report.remark(f"{name}: violated{when}; {plural(trace.length, 'step')}; {where}")
+        if is_first:
+            hint = "; --first would have stopped here" if can_stop else ""
+            report.remark(f"still searching (Ctrl-C stops{hint})")
+
+    def withdraw_announced(self) -> None:
+        """Take back what no result has confirmed, as when the model turned out to break a rule."""
+        for name, path in self.announced.items():
+            report.warn(f"note: the violation of {name} is withdrawn; it was not confirmed")
+            if path is not None:
+                with suppress(OSError):
+                    path.unlink()
+        self.announced.clear()
+
+    def record(
+        self, result: Result, extra: Mapping[str, Any] | None = None, name_world: bool = False
+    ) -> dict[str, Path]:
+        """Save the traces, emit the JSON and the warnings, and return the traces' paths.
+
+        `extra` is added to the JSON record. `name_world` is set when a model is checked under both
+        the real and the ideal network assumptions ("worlds"). File names and warnings then say
+        which one they belong to.
+        """
+        system = result.system
+        paths = {}
+        for name in result.traces:
+            self.announced.pop(name, None)
+        try:
+            paths = save_traces(result, self.folder, name_world)
+        except FileError as error:
+            self.codes.append(refuse(error))
+        is_secondary = name_world and system.world != "real"  # its traces are not printed
+        for name, path in paths.items():
+            priority = is_secondary, *trace_priority(result, name)
+            self.saved.append(SavedTrace(priority, path, result.traces[name]))
+        self.lines.add({**result.to_json(paths), **(extra or {})})
+        for disagreement in result.disagreements:
+            print_message(f"error: {system.name}: {disagreement}", is_bad_input=False)
+        where = f"{system.name}: in the {system.world} world" if name_world else system.name
+        for warning in result.warnings:
+            report.warn(f"warning: {where}: {warning}")
+        return paths
+
+    def print_heading(self, lines: Iterable[str]) -> None:
+        if self.has_printed:
+            report.say("")
+        self.has_printed = True
+        report.paragraphs(lines)
+
+    def print_result(self, result: Result, paths: Mapping[str, Path]) -> None:
+        self.print_heading(result.heading())
+        report.property_table(COLUMNS, result.rows(), [paths.get(name) for name in result])
+        report.prose("\n".join([*result.footer(), *self.stale_trace_notes(result)]))
+
+    def stale_trace_notes(self, result: Result) -> Iterator[str]:
+        """Point out old counterexamples of properties that now hold. They are never deleted."""
+        stem = result.system.trace_files.stem
+        # Traces are not saved in this case, so there is no file to look for.
+        if self.folder is None or stem is None:
+            return
+        for name, prop in result.properties.items():
+            path = self.folder.path / (safe_stem(f"{stem}.{name}") + ".jsonl")
+            if prop.status == "holds" and exists(str(path)):
+                yield f"note: {name} holds here; {path} is from an earlier check"
+
+    def print_worlds(self, real: Result, ideal: Result, paths: Mapping[str, Path]) -> None:
+        """Print the verdicts in the two worlds side by side.
+
+        The two ends of a link detect a disconnect separately in the real world, and at once in the
+        ideal one. `paths` has the real world's trace files, by property.
+        """
+        assumed = {result.system.world: result.heading()[1:] for result in (real, ideal)}
+        common = [line for line in assumed["real"] if line in assumed["ideal"]]
+        own = [
+            f"{world}: {line}"
+            for world, lines in assumed.items()
+            for line in lines
+            if line not in common
+        ]
+        self.print_heading([real.summary(), *common, *own])
+        names = [*dict.fromkeys([*real, *ideal])] if real.model else []
+        rows = []
+        for name in names:
+            # `cells` returns the verdict, the trace's length and the details.
+            verdicts = [" ".join(result[name].cells()[:2]).rstrip() for result in (real, ideal)]
+            only_ideal = real[name].failed and ideal[name].ok
+            remark = "holds only in the ideal world; " if only_ideal else ""
+            rows.append((real.system.label(name), *verdicts, remark + real[name].cells()[2]))
+        columns = ("property", "real", "ideal", "details (real)")
+        report.property_table(columns, rows, [paths.get(name) for name in names])
+        for result in (real, ideal):
+            report.paragraphs(f"{result.system.world}: {line}" for line in result.footer())
+
+    def print_traces(self, result: Result) -> None:
+        """Print the most relevant trace and every exception's, or as many as `--tell` says."""
+        traces = result.traces
+        # What `replay` must be given; nothing if the trace files are self-contained.
+        files = result.system.trace_files
+        required = {"--model": files.required_target, "--protocol": files.required_protocol}
+        options = [word for flag, value in required.items() if value for word in (flag, value)]
+        # Traces of exceptions (`failures`) sort first, so "shortest" prints all of those, or else
+        # one trace. None means no limit.
+        count = {"none": 0, "shortest": len(result.failures) or 1, "all": None}[self.tell]
+        for name in sorted(traces, key=partial(trace_priority, result))[:count]:
+            report.prose(f"\n{name}: {result[name].caption()}\n{traces[name]}")
+            self.has_shown_trace = True
+            if self.output.has_output and (output := output_of(traces[name])):
+                report.say("", flush=True)
+                report.warn(output)
+            for saved in self.saved:
+                if options and saved.trace is traces[name]:
+                    command = ["roamcheck", "replay", str(saved.path), *options]
+                    report.say("to replay it:\n" + wrap_command(command))
+
+
+def wrap_command(words: Sequence[str]) -> str:
+    """Return an indented shell command that can be pasted. It breaks only before an option."""
+    parts: list[str] = []
+    for word in map(shlex.quote, words):
+        if word.startswith("--") or not parts:
+            parts.append(word)
+        else:
+            parts[-1] += f" {word}"
+    line = "  " + " ".join(parts)
+    return line if len(line) <= text_width() else "  " + " \\\n    ".join(parts)
+
+
+def trace_folder(traces: str | None, lines: report.JsonLines) -> str | None:
+    """Return where traces go: to `--traces`, else to the default, but nowhere with `--json -`."""
+    if traces is not None:
+        return traces
+    return None if lines.quiet else DEFAULT_FOLDER
+
+
+def trace_priority(result: Result, name: str) -> tuple[int, ...]:
+    """Return a sort key: an exception first, then required violations, each shortest first."""
+    prop = result[name]
+    # False sorts first. `failure` is a handler's exception. A property that is `ok` and has a trace
+    # is a goal that was reached.
+    return prop.failure is None, prop.ok, not prop.required, result.traces[name].length
+
+
+def save_traces(
+    result: Result, folder: TraceFolder | None, name_world: bool = False
+) -> dict[str, Path]:
+    """Save the result's traces if there is a folder, and return their paths by property."""
+    return {
+        name: folder.save(trace, stem)
+        for name, trace in result.traces.items()
+        if folder is not None and (stem := trace_stem(trace, name, name_world))
+    }
+
+
+def trace_stem(trace: Trace, name: str, name_world: bool) -> str | None:
+    """Return the file name for property `name`, without a suffix; None if it cannot be saved."""
+    system = trace.system
+    if system.trace_files.stem is None:
+        return None
+    world = f"{system.world}." if name_world else ""
+    # An anonymous property is called "<lambda>"; its file name omits the brackets.
+    return f"{system.trace_files.stem}.{world}{name}".replace("<lambda>", "lambda")

@@ -1,1 +1,0 @@
-"""What is decided once the graph is known: quiescence, termination and liveness."""

@@ -1,1 +1,0 @@
-"""Partial-order reduction for scenarios, with stubborn sets from static hints."""

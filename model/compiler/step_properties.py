@@ -1,0 +1,285 @@
+"""`every_step`: properties of one node before and after a step, compiled to invariants.
+
+Each step evaluates them on the nodes that it changes. If one fails, the node's slot is *marked*: it
+also holds the node as it was before. An ordinary invariant then evaluates the property on that
+pair. So no engine knows of step properties, and where they hold, no state differs.
+
+Steps never see a mark. It stays until the slot changes again, since a step that only removed it
+would make a quiescent state look active. The marked graph is therefore bisimilar to the plain one,
+with the same self-loops, and other properties keep their verdicts. A mark that stayed forever would
+do that too, but would double all the states that follow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
+from functools import partial
+from inspect import signature
+from operator import itemgetter
+from types import UnionType
+from typing import Any, NamedTuple, Union, get_args, get_origin
+
+from roamcheck.model.interface import (
+    Disabled,
+    Layout,
+    Predicate,
+    Property,
+    PropertyKind,
+    SlotSpec,
+    Value,
+)
+from roamcheck.nodes.errors import ModelError, RebuildModel, RoamcheckError
+from roamcheck.nodes.interface import MarkedState, NodeState, unmarked
+from roamcheck.nodes.snapshot import PropertyCall, is_snapshot, node_class
+from roamcheck.nodes.values.identity import identity, is_same, node_identity
+from roamcheck.nodes.violation import Violation
+
+from .execution import Outcome
+from .network_compiler import NetworkCompiler
+from .projections import PropertyReads
+from .properties import (
+    PropertyFunction,
+    class_of,
+    declared_properties,
+    function_label,
+    guarded_call,
+    nodes_of_class,
+    required_parameters,
+    to_violation,
+)
+from .steps import Act, SlotValues
+
+MOMENTS = ("before", "after")
+MAX_RESULTS = 100_000  # memoized changes
+NO_MATCH = "no node ever has these classes before and after a step"
+Classes = tuple[type, ...]  # any of these
+
+
+class StepFunction:
+    """A function of `every_step`, and the changes to which it applies. Raises ModelError."""
+
+    def __init__(self, compiler: NetworkCompiler, func: PropertyFunction) -> None:
+        self.compiler = compiler
+        self.func = func
+        self.parameters = step_parameters(func, compiler.nodes)  # for `before`, then for `after`
+        declared = signature(func, eval_str=True).parameters
+        self.classes = [classes_of(declared[name].annotation) for name in self.parameters]
+        named = [kind for kinds in self.classes for kind in kinds if kind is not object]
+        if named and not any(nodes_of_class(compiler, kind) for kind in named):
+            raise ModelError(f"{function_label(func)}: no node is a {named[0].__name__}")
+        # Two different annotations select the steps that lead from one class to the other.
+        before, after = map(set, self.classes)
+        self.is_transition = before != after and object not in before | after
+        self.reads = PropertyReads(compiler, func, self.parameters, function_label(func))
+
+    def nodes(self) -> list[str]:
+        """Return the nodes to which it may apply."""
+        compiler = self.compiler
+        return [
+            name
+            for name in compiler.nodes
+            if name in compiler.changing_nodes
+            or any(self.applies(name, nodes[name], nodes[name]) for nodes in compiler.initial_nodes)
+        ]
+
+    def applies(self, name: str, before: Any, after: Any) -> bool:
+        """Return whether the annotations select this change of the node `name`."""
+        at_first = [node_class(nodes[name]) for nodes in self.compiler.initial_nodes]
+        for node, kinds in zip((before, after), self.classes, strict=True):
+            # As for other properties, a node also counts as what it was at first.
+            was_one = not self.is_transition and all(issubclass(k, kinds) for k in at_first)
+            if not (was_one or issubclass(node_class(node), kinds)):
+                return False
+        return True
+
+    def bindings(self, name: str) -> dict[str, str]:
+        """Return a label for each argument. They differ, or the two would share one copy."""
+        labels = (f"{name} {moment}" for moment in MOMENTS)
+        return dict(zip(self.parameters, labels, strict=True))
+
+    def arguments(self, before: Any, after: Any) -> dict[str, Any]:
+        return dict(zip(self.parameters, (before, after), strict=True))
+
+
+def step_parameters(func: PropertyFunction, nodes: Collection[str]) -> list[str]:
+    """Return the parameter for the node before a step, and the one for after. Raises ModelError."""
+    label = function_label(func)
+    names = [*required_parameters(func)]
+    if set(names) == set(MOMENTS):
+        return [*MOMENTS]
+    # Elsewhere such a name means that node or the whole network, which a reader would expect here.
+    if len(names) != len(MOMENTS) or any(name == "net" or name in nodes for name in names):
+        raise ModelError(
+            f"{label}({', '.join(names)}): every_step passes one node before and after a step;"
+            f" write {label}(before, after)"
+        )
+    return names[::-1] if names[0] == "after" or names[1] == "before" else names
+
+
+def classes_of(annotation: Any) -> Classes:
+    """Return the classes by which an annotation selects nodes; `object` if it selects all."""
+    is_union = get_origin(annotation) in (Union, UnionType)
+    parts = get_args(annotation) if is_union else [annotation]
+    return tuple(class_of(part) or object for part in parts)
+
+
+def step_functions(compiler: NetworkCompiler) -> Iterator[tuple[str, StepFunction]]:
+    """Yield the network's step properties with their names. Raises ModelError."""
+    for name, (kind, funcs) in declared_properties(compiler.net):
+        if kind is PropertyKind.EVERY_STEP:
+            yield name, StepFunction(compiler, *funcs)
+
+
+class NodeCheck(NamedTuple):
+    """One step property, for one node."""
+
+    property_name: str
+    node: str
+    function: StepFunction
+    call: PropertyCall
+
+    def result(self, before: Any, after: Any) -> bool | str:
+        function = self.function
+        if not function.applies(self.node, before, after):
+            return True
+        return self.call(function.arguments(before, after))
+
+    def fails(self, before: Any, after: Any) -> bool:
+        """Return whether the property is false or raises."""
+        try:
+            return self.result(before, after) is not True
+        except (RoamcheckError, RebuildModel, MemoryError):
+            raise
+        except Exception:
+            # The invariant raises it again, but only in a state that satisfies the constraint.
+            return True
+
+    def violation(self, values: tuple[Any, ...]) -> Violation | None:
+        """Evaluate the invariant on the node's slot."""
+        (state,) = values
+        if type(state) is not MarkedState:
+            return None
+        function = self.function
+        nodes = state.before.node, state.node
+        return to_violation(
+            self.result(*nodes),
+            function.func,
+            function.arguments(*nodes),
+            function.bindings(self.node),
+            PropertyKind.EVERY_STEP,
+        )
+
+
+class StepChecks:
+    """Marks the nodes whose change violates a step property.
+
+    Only the properties in `selected` leave marks; all do if it is empty. `properties` has the
+    invariants that read the marks, by name.
+    """
+
+    def __init__(self, compiler: NetworkCompiler, selected: Collection[str] = ()) -> None:
+        self.compiler = compiler
+        self.by_node: dict[str, list[NodeCheck]] = {}
+        self.properties: dict[str, Property] = {}
+        self.results: dict[tuple[str, str, str], bool] = {}  # of `violates`
+        # Symmetry reduction tests each new (node name, before, after) here.
+        self.verify: Callable[[tuple[str, NodeState, NodeState]], None] | None = None
+        for name, function in step_functions(compiler):
+            checks = [self.node_check(name, function, node) for node in function.nodes()]
+            self.properties[name] = Property(
+                name,
+                PropertyKind.EVERY_STATE,
+                tuple(map(self.predicate, checks)),
+                vacuity_note=None if checks else NO_MATCH,
+                leaves_marks=True,
+            )
+            if name in selected or not selected:
+                for check in checks:
+                    self.by_node.setdefault(check.node, []).append(check)
+
+    def node_check(self, name: str, function: StepFunction, node: str) -> NodeCheck:
+        bindings = function.bindings(node)
+        call = guarded_call(self.compiler, function.reads, bindings, PropertyKind.EVERY_STEP)
+        return NodeCheck(name, node, function, call)
+
+    def predicate(self, check: NodeCheck) -> Predicate:
+        slot = self.compiler.slot[check.node]
+        # All unmarked values look alike, so steps that pass stay invisible to the reductions.
+        return Predicate((slot,), check.violation, projections={slot: mark_key})
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    def run(self, act: Act, slots: SlotValues, message: Any) -> Iterator[Outcome | Disabled]:
+        """Yield the outcomes of an action on `slots`, with the marks that it leaves."""
+        nodes = [name for name in self.by_node if name in slots]
+        for outcome in act({**slots, **{name: unmarked(slots[name]) for name in nodes}}, message):
+            if isinstance(outcome, Disabled) or outcome.error is not None:
+                yield outcome
+                continue
+            values = dict(outcome.values)
+            appended = dict(outcome.appended)
+            called = set(map(itemgetter(0), outcome.events))
+            for name in nodes:
+                if name in appended:
+                    # Calls such as `noted` are still to come, so the append makes the comparison.
+                    appended[name] = [slots[name], *appended[name]]
+                else:
+                    values[name] = self.next_value(name, slots[name], values[name], name in called)
+            yield outcome._replace(values=values, appended=appended)
+
+    def watching(self, layout: Layout) -> Layout:
+        """Return the slots with append functions that leave marks, as a monitor needs.
+
+        The initial states are built without them, because the first `start` is not a step.
+        """
+        specs = [*layout.slots]
+        for name in self.by_node:
+            slot = self.compiler.slot[name]
+            specs[slot] = replace(specs[slot], append=partial(self.append, name, specs[slot]))
+        return Layout(tuple(specs))
+
+    def append(self, name: str, spec: SlotSpec, value: Any, items: tuple[Any, ...]) -> Value:
+        before = value
+        if isinstance(items[0], NodeState):  # from `run`: the step has also read this node
+            before = items[0]
+            items = items[1:]
+        after: Any = spec.append(unmarked(value), items)
+        is_called = type(items[0]) is tuple  # the other kind of item is a tick
+        return self.next_value(name, before, after, is_called)
+
+    def next_value(self, name: str, old: NodeState, new: NodeState, is_called: bool) -> NodeState:
+        """Return a node's slot after a step, given that the handlers have turned it into `new`."""
+        # A merged snapshot stands for several dict orders, so a call may have changed it unseen.
+        is_merged = is_called and is_snapshot(old.node) and old.node.is_merged
+        may_differ = is_merged or node_identity(old.node) != node_identity(new.node)
+        if may_differ and self.violates(name, old.node, new.node):
+            return MarkedState(new.node, new.links, new.up, new.clocks, bare(old.node))
+        if type(old) is MarkedState and is_same(unmarked(old), new):
+            return old
+        return new
+
+    def violates(self, name: str, before: Any, after: Any) -> bool:
+        key = name, node_identity(before), node_identity(after)
+        if key not in self.results:
+            if self.verify is not None:
+                self.verify((name, bare(before), bare(after)))
+            if len(self.results) >= MAX_RESULTS:
+                self.results.clear()
+            self.results[key] = bool(self.violated(name, before, after))
+        return self.results[key]
+
+    def violated(self, name: str, before: Any, after: Any) -> list[str]:
+        """Return the names of the properties that a step of this node violates."""
+        checks = self.by_node.get(name, ())
+        failing = [check.property_name for check in checks if check.fails(before, after)]
+        return failing if failing and self.compiler.objects.has_changed(before, after) else []
+
+
+def bare(node: Any) -> NodeState:
+    """Wrap a node without its links, which no step property sees."""
+    return NodeState(node, frozenset())
+
+
+def mark_key(state: NodeState) -> str | None:
+    return identity(state) if type(state) is MarkedState else None

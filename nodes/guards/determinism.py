@@ -1,0 +1,210 @@
+"""Recognize code that has no hidden source of results, so that it need not always be watched.
+
+There are two whitelists over all that a `Scan` has reached. *Predictable* code needs the profile
+hook only on a sample of calls, unless it is a class node's. *Repeatable* code is a wider class: it
+always runs under the hook, which sees the caches that it fills and the code that it calls, but only
+a sample of its calls runs twice. All other handlers run twice on every call.
+"""
+
+from __future__ import annotations
+
+import builtins
+import gc
+import io
+import sys
+from collections import deque
+from datetime import timedelta
+from dis import opmap
+from functools import cached_property, partial, partialmethod, reduce, singledispatchmethod
+from itertools import islice
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    CodeType,
+    EllipsisType,
+    FunctionType,
+    GenericAlias,
+    MappingProxyType,
+    MethodType,
+    ModuleType,
+    SimpleNamespace,
+    UnionType,
+)
+from typing import Any
+
+from roamcheck.nodes.analysis.bytecode import global_names, imports
+from roamcheck.nodes.analysis.origins import (
+    Origin,
+    is_roamcheck,
+    is_user_code,
+    module_name,
+    module_origin,
+    top_level,
+)
+from roamcheck.nodes.values.identity import SCALARS
+
+from .reachability import CachedFunction, Scan
+
+PURE_MODULES = frozenset(
+    {
+        *("abc", "collections", "dataclasses", "enum", "itertools", "math", "reprlib", "typing"),
+        *("bisect", "_bisect", "heapq", "_heapq", "operator", "_operator", "_abc", "_collections"),
+        *("copy", "fractions", "hashlib", "_hashlib", "json", "re", "struct", "_struct", "zlib"),
+    }
+)
+PURE_BUILTINS = frozenset(
+    {
+        *("abs", "all", "any", "bool", "bytes", "chr", "dict", "divmod", "enumerate", "filter"),
+        *("frozenset", "int", "isinstance", "iter", "len", "list", "map", "max", "min", "next"),
+        *("ord", "range", "reversed", "round", "set", "sorted", "str", "sum", "tuple", "zip"),
+        *("bin", "callable", "float", "format", "getattr", "hasattr", "hex", "issubclass", "pow"),
+        *("print", "repr", "slice", "super", "type", "NotImplemented"),
+    }
+)
+# The scan visits the parts of these.
+CONTAINERS = frozenset(
+    {
+        *(tuple, frozenset, list, set, dict, deque, range, CellType, MethodType, partial),
+        *(property, cached_property, staticmethod, classmethod, partialmethod, *SCALARS),
+    }
+)
+INERT_TYPES = ("member_descriptor", "getset_descriptor", "wrapper_descriptor", "method_descriptor")
+# The scan cannot vouch for a local import, or for a class body.
+UNSCANNED_LOADS = {opmap[name] for name in ("IMPORT_NAME", "LOAD_NAME")}
+ASSIGNMENTS = {
+    opmap[f"{verb}_{noun}"] for verb in ("STORE", "DELETE") for noun in ("ATTR", "GLOBAL")
+}
+CELL_ASSIGNMENTS = {opmap["STORE_DEREF"], opmap["DELETE_DEREF"]}
+UNFREEZING_NAMES = {"__setattr__", "__delattr__", "__dict__", "vars", "setattr", "delattr"}
+CONSTRUCTORS = ("__init__", "__post_init__", "__new__", "__setattr__", "__delattr__")
+
+# What repeatable code may use besides. Of these modules it may hold classes and functions, but no
+# instances: one such as `cmp_to_key(f)` hides a function from the scan.
+REPEATABLE_MODULES = frozenset(
+    {
+        *("array", "base64", "binascii", "cmath", "contextlib", "functools", "_functools"),
+        *("graphlib", "hmac", "ipaddress", "numbers", "pprint", "statistics", "string"),
+        *("textwrap", "types", "unicodedata"),
+    }
+)
+REPEATABLE_BUILTINS = frozenset(
+    {
+        *("ascii", "bytearray", "classmethod", "complex", "delattr", "memoryview", "object", "oct"),
+        *("property", "setattr", "staticmethod", "vars", "BaseException", "Ellipsis"),
+    }
+)
+# The scan visits the parts of these, or they have none that can be called.
+REPEATABLE_TYPES = frozenset(
+    {
+        *(bytearray, EllipsisType, SimpleNamespace, timedelta, UnionType),
+        *(CachedFunction, singledispatchmethod),
+    }
+)
+# Code may hold `sys` if it names no other member, and cannot look one up by reflection.
+HARMLESS_IN_SYS = {"byteorder", "float_info", "maxsize", "stderr", "stdout", "__doc__", "__name__"}
+REFLECTING_NAMES = {"attrgetter", "getattr", "methodcaller", "vars", "__dict__", "__getattribute__"}
+
+
+class Traits:
+    """What the code in a scan may do. `update` takes in what the scan has found since."""
+
+    def __init__(self, scan: Scan) -> None:
+        self.scan = scan
+        self.is_predictable = True  # whether all that it uses is known to be pure
+        self.is_repeatable = True  # whether it is known to be pure as far as the hook cannot tell
+        self.names: set[str] = set()  # the globals and attributes that it mentions
+        self.can_unfreeze = False  # whether it may bypass `frozen=True`
+        self.assigns = False  # whether it may rebind an attribute, a global or a closure variable
+        self.codes_seen = 0
+        self.values_seen = 0
+
+    def update(self) -> None:
+        scan = self.scan
+        for code, namespace in islice(scan.code.values(), self.codes_seen, None):
+            if not is_generated(code):
+                self.add_code(code, namespace)
+        if self.is_repeatable:
+            for value in islice(scan.visited.values(), self.values_seen, None):
+                if not is_predictable(value):
+                    self.is_predictable = False
+                    self.is_repeatable &= is_repeatable(value)
+        if id(sys) in scan.visited:  # judged each time, since new code brings new names
+            members = (self.names & vars(sys).keys()) - HARMLESS_IN_SYS
+            self.is_repeatable &= not members and self.names.isdisjoint(REFLECTING_NAMES)
+        self.codes_seen = len(scan.code)
+        self.values_seen = len(scan.visited)
+
+    def add_code(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        opcodes = set(code.co_code[::2])
+        bypasses_frozen = not UNFREEZING_NAMES.isdisjoint(code.co_names)
+        # A frozen class's constructor may use `object.__setattr__` on its own new instance.
+        self.can_unfreeze |= bypasses_frozen and code.co_name not in CONSTRUCTORS
+        self.assigns |= bypasses_frozen or not opcodes.isdisjoint(ASSIGNMENTS)
+        self.assigns |= bool(code.co_freevars) and not opcodes.isdisjoint(CELL_ASSIGNMENTS)
+        self.names.update(code.co_names)
+        used_builtins = (name for name in global_names(code) if name not in namespace)
+        doubtful = {name for name in used_builtins if not is_pure_builtin(name)}
+        if doubtful or not opcodes.isdisjoint(UNSCANNED_LOADS):
+            self.is_predictable = False
+            # Only this use of `hash` is no more than what a set or a dict does with any object.
+            if code.co_name == "__hash__":
+                doubtful.discard("hash")
+            self.is_repeatable &= (
+                doubtful <= REPEATABLE_BUILTINS
+                and opmap["LOAD_NAME"] not in opcodes
+                and all(not level and is_pure_import(name) for name, _, level in imports(code))
+            )
+
+
+def is_generated(code: CodeType) -> bool:
+    """Return whether `@dataclass` or the compiler, for lazy annotations, has written the code."""
+    return code.co_qualname.startswith("__create_fn__") or code.co_name == "__annotate__"
+
+
+def is_predictable(value: Any) -> bool:
+    """Return whether a value is deterministic, provided that the parts that the scan visits are."""
+    kind = type(value)
+    if kind in CONTAINERS or kind is object or kind.__name__ in INERT_TYPES:
+        return True
+    if value is object or value is reduce or value is partial:
+        return True
+    if kind is io.TextIOWrapper:  # as in `print(..., file=stderr)`
+        return not value.closed and not value.readable()
+    is_definition = issubclass(kind, type | ModuleType | FunctionType | BuiltinFunctionType)
+    definition = value if is_definition else kind
+    # A bound method of a C object has no module. The scan visits the object.
+    if kind is BuiltinFunctionType and value.__module__ is None:
+        return type(value.__self__) in CONTAINERS or value.__name__ == "__new__"
+    module = module_name(definition)
+    if module == "builtins":
+        return definition in CONTAINERS or is_pure_builtin(definition.__name__)
+    if is_user_code(definition) or is_roamcheck(definition):
+        return True
+    return top_level(module) in PURE_MODULES or module_origin(module) is Origin.DIAGNOSTIC
+
+
+def is_repeatable(value: Any) -> bool:
+    """Return whether repeatable code may use a value that is not predictable."""
+    kind = type(value)
+    if kind in REPEATABLE_TYPES or value is sys:
+        return True
+    if kind is GenericAlias:  # calling it calls its origin, which the scan does not visit
+        return value.__origin__ in CONTAINERS
+    if kind is MappingProxyType:  # any other mapping could compute its items
+        return [*map(type, gc.get_referents(value))] == [dict]
+    if kind is type and (value in REPEATABLE_TYPES or value is MappingProxyType):
+        return True
+    is_definition = issubclass(kind, type | ModuleType | FunctionType | BuiltinFunctionType)
+    return is_definition and module_name(value) in REPEATABLE_MODULES
+
+
+def is_pure_import(name: str) -> bool:
+    """Return whether an import statement gets a standard module that repeatable code may use."""
+    # Until the module is loaded, a file of the user's might take its place.
+    is_standard = name in sys.modules and module_origin(name) is Origin.STANDARD
+    return is_standard and (top_level(name) in PURE_MODULES or name in REPEATABLE_MODULES)
+
+
+def is_pure_builtin(name: str) -> bool:
+    value = getattr(builtins, name, None)
+    return name in PURE_BUILTINS or (isinstance(value, type) and issubclass(value, Exception))

@@ -1,0 +1,292 @@
+"""Find the code and the data outside a node that its handlers can reach.
+
+The scan follows the names that bytecode uses, not whole modules. Whatever else a test module or a
+notebook imports or defines is therefore neither visited nor watched.
+"""
+
+from __future__ import annotations
+
+import io
+import random
+import sys
+from collections import deque, namedtuple
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import cache, cached_property, partial, partialmethod, singledispatchmethod
+from types import (
+    BuiltinFunctionType,
+    CodeType,
+    FunctionType,
+    GetSetDescriptorType,
+    MemberDescriptorType,
+    MethodDescriptorType,
+    MethodType,
+    MethodWrapperType,
+    ModuleType,
+    UnionType,
+    WrapperDescriptorType,
+)
+from typing import Any
+
+from roamcheck.nodes.analysis.bytecode import global_names, imports, nested_code
+from roamcheck.nodes.analysis.origins import (
+    Origin,
+    is_roamcheck,
+    is_user_code,
+    module_origin,
+    origin_of,
+    top_level,
+)
+
+from .watches import ATOMS, UNSET, AttributeWatch, GlobalsWatch, Watch, read_cell, watches_for
+
+CachedFunction: type = type(cache(len))
+TupleField: type = type(vars(namedtuple("Single", "field"))["field"])
+GLOBAL_RANDOM = vars(random)["_inst"]
+WRAPPERS: dict[type, tuple[str, ...]] = {
+    staticmethod: ("__func__",),
+    classmethod: ("__func__",),
+    property: ("fget", "fset", "fdel"),
+    cached_property: ("func",),
+    partial: ("func", "args", "keywords"),
+    partialmethod: ("func", "args", "keywords"),
+    singledispatchmethod: ("dispatcher",),
+    CachedFunction: ("__wrapped__",),
+    MethodType: ("__func__", "__self__"),
+    MethodWrapperType: ("__self__",),
+    BuiltinFunctionType: ("__self__",),
+    MemberDescriptorType: (),
+    GetSetDescriptorType: (),
+    CodeType: (),
+    io.TextIOWrapper: (),
+}
+# Immutable objects that classes often hold. A watch would take the slow pickle protocol.
+STATELESS = frozenset({MethodDescriptorType, TupleField, UnionType, WrapperDescriptorType})
+# Their instances are immutable, although some cache derived values in attributes.
+VALUE_MODULES = frozenset(
+    {"typing", "typing_extensions", "dataclasses", "re", "pathlib", "ipaddress", "_struct"}
+    | {"datetime", "inspect", "attr", "pydantic", "pydantic_core", "os"}
+)
+DYNAMIC_IMPORT = frozenset({"__import__", "import_module", "modules"})
+REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
+
+
+class Scan:
+    """Finds the code and mutable objects that some values lead to, and watches them for changes.
+
+    The walk is breadth first, in an order that is the same in every process. A *watch* is a shallow
+    copy of one object. A `path` is a value's dotted name in messages. `is_harmless(path)` says
+    whether the user allows that variable to change. Without `follows_code`, functions, classes and
+    modules are not entered. Code *under test* is the user's or a third-party library's.
+    """
+
+    def __init__(self, is_harmless: Callable[[str], bool], follows_code: bool = True) -> None:
+        self.is_harmless = is_harmless
+        self.follows_code = follows_code
+        self.visited: dict[int, Any] = {}  # by address
+        self.code: dict[int, tuple[CodeType, dict[str, Any]]] = {}  # with its globals
+        self.variables: list[tuple[str, object]] = []  # globals, class attributes and defaults
+        self.watches: list[Watch] = []
+        self.namespaces: dict[int, GlobalsWatch] = {}  # by the address of a module's globals
+        self.modules: list[ModuleType] = []  # those that the code holds as values
+        self.attributes: dict[str, None] = {}  # the names that it may look up in them
+        self.queue: deque[tuple[str, object]] = deque()  # (path, value) pairs still to visit
+        self.is_in_handler = False
+
+    def add(self, path: str, value: object) -> None:
+        """Scan a value and all that it leads to. `path` names it in messages."""
+        self.queue.append((path, value))
+        self.finish()
+
+    def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        """Scan code that a running handler is about to execute. `namespace` is its globals.
+
+        The top-level function or class that contains the code is scanned too. Meanwhile
+        `is_in_handler` keeps callable globals from being watched for rebinding, since a stub may
+        have replaced them for the duration of the handler.
+        """
+        self.is_in_handler = True
+        try:
+            self.visit_code(code, namespace)
+            self.add("", namespace.get(top_level(code.co_qualname)))
+        finally:
+            self.is_in_handler = False
+
+    def finish(self) -> None:
+        """Visit the queued values, and those that they add, once each."""
+        while self.queue:
+            path, value = self.queue.popleft()
+            if type(value) not in ATOMS and id(value) not in self.visited:
+                self.visited[id(value)] = value
+                self.visit(path, value)
+
+    def visit(self, path: str, value: Any) -> None:
+        """Watch one value if it can change, and queue its parts."""
+        kind = type(value)
+        if kind in (tuple, frozenset):
+            members = (item for item in enumerate(value) if type(item[1]) not in ATOMS)
+            self.queue.extend((f"{path}[{index}]", member) for index, member in members)
+        elif kind in WRAPPERS:
+            self.queue.extend((path, getattr(value, name)) for name in WRAPPERS[kind])
+        elif not issubclass(kind, type | ModuleType | FunctionType):
+            self.visit_data(path, value)
+        elif not self.follows_code:
+            return
+        elif kind is FunctionType:
+            self.visit_function(value)
+        elif issubclass(kind, type):
+            self.visit_class(value)
+        else:
+            self.visit_module(value)
+
+    def visit_data(self, path: str, value: object) -> None:
+        """Watch an object that is not code, and queue its class and members."""
+        kind = type(value)
+        # The sets of a restored node belong to a subclass that the checker defines.
+        if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
+            # Calls of the `random` module's generator are refused separately, by the profile hook.
+            if value is GLOBAL_RANDOM or not has_watchable_state(kind):
+                return
+            self.queue.append((path, kind))
+        for watch in watches_for(path, value):
+            self.watches.append(watch)
+            self.queue.extend(watch.members())
+
+    def visit_class(self, kind: type) -> None:
+        """Watch the attributes of a class under test, and queue them, its bases and metaclass."""
+        if not module_origin(kind.__module__).is_checked and not is_user_code(kind):
+            return
+        watch = AttributeWatch(f"{kind.__module__}.{kind.__qualname__}", kind, vars)
+        self.watches.append(watch)
+        for path, value in watch.members():
+            # Of the double-underscore names, only methods count; the rest is metadata.
+            if callable(value) or type(value) in WRAPPERS or not path.endswith("__"):
+                self.add_variable(path, value)
+        self.queue.extend(("", base) for base in (*kind.__bases__, type(kind)))
+
+    def visit_function(self, function: FunctionType) -> None:
+        """Follow a function's attributes, defaults, closure and code, if it is under test."""
+        path = f"{function.__module__}.{function.__qualname__}"
+        code = function.__code__
+        if not origin_of(function.__globals__).is_checked:  # such as singledispatch
+            self.queue.extend((path, vars(function).get(n)) for n in ("__wrapped__", "registry"))
+            return
+        # A library's function is watched only if it already has attributes.
+        if origin_of(function.__globals__) is Origin.USER or vars(function):
+            watch = AttributeWatch(path, function, vars)
+            self.watches.append(watch)
+            self.queue.extend(watch.members())
+        for name, value in defaults(function):
+            self.add_variable(f"{path}.{name}", value)
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            # Lazy annotations see the class body through this cell. The class has its own watch.
+            # If `slots=True` has replaced the class, the collector empties this dict at any time.
+            if name == "__classdict__":
+                continue
+            self.add_variable(f"{path}.{name}", *read_cell(cell))
+            # Watch the cell too, since `nonlocal` can rebind the variable.
+            if not self.is_harmless(f"{path}.{name}"):
+                self.queue.append((f"{path}.{name}", cell))
+        self.visit_code(code, function.__globals__)
+
+    def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
+        """Add the globals, attribute names and imports that some code mentions."""
+        for code in nested_code(outer):
+            self.code[id(code)] = code, namespace
+            names = dict.fromkeys(global_names(code))
+            # Such code can reach globals that its bytecode does not name.
+            if not {"globals", "eval", "exec"}.isdisjoint(names):
+                self.add_all_globals(code, namespace)
+            for name in names:
+                self.add_global(namespace, name)
+                module = namespace.get(name)
+                # Likewise for `getattr(module, name)` and the like.
+                if type(module) is ModuleType and not REFLECTION.isdisjoint(code.co_names):
+                    self.add_all_globals(code, vars(module))
+            for name in code.co_names:
+                self.add_attribute(name)
+            self.queue.extend(("", module) for module in imported_modules(code, namespace))
+
+    def visit_module(self, module: ModuleType) -> None:
+        """Add those globals of a module under test that any scanned code names as attributes."""
+        if origin_of(vars(module)).is_checked:
+            self.modules.append(module)
+            for name in self.attributes:
+                self.add_module_attribute(module, name)
+
+    def add_attribute(self, name: str) -> None:
+        """Add an attribute name. Its owner is unknown, so it is looked up in every module met."""
+        if name not in self.attributes and not name.endswith("__"):
+            self.attributes[name] = None
+            for module in self.modules:
+                self.add_module_attribute(module, name)
+
+    def add_module_attribute(self, module: ModuleType, name: str) -> None:
+        """Watch a module's global. In the user's modules, a handler may also create it."""
+        if name in vars(module) or origin_of(vars(module)) is Origin.USER:
+            self.add_global(vars(module), name)
+
+    def add_all_globals(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        """Add every global that `code` could look up or create by reflection."""
+        if origin_of(namespace).is_checked:
+            for name in (*namespace, *code.co_consts):
+                if isinstance(name, str) and name.isidentifier() and not name.endswith("__"):
+                    self.add_global(namespace, name)
+
+    def add_global(self, namespace: dict[str, Any], name: str) -> None:
+        """Watch one global for rebinding, and follow its value."""
+        watch = self.namespaces.get(id(namespace))
+        if watch is None:
+            watch = self.namespaces[id(namespace)] = GlobalsWatch(namespace)
+            self.watches.append(watch)
+            # A sentinel may reach a node in a message, without any handler naming it.
+            sentinels = [key for key, value in namespace.items() if type(value) is object]
+            self.variables += [(f"{watch.path}.{key}", namespace[key]) for key in sentinels]
+        if name not in watch.names:
+            value = namespace.get(name, UNSET)
+            if not (self.is_in_handler and callable(value)):  # a stub may be in its place
+                watch.add(name)
+            self.add_variable(f"{watch.path}.{name}", value)
+
+    def add_variable(self, path: str, value: object) -> None:
+        """Record a named value, and queue it unless it is data that was declared harmless."""
+        if type(value) in ATOMS or value is UNSET:
+            return
+        self.variables.append((path, value))
+        if callable(value) or not self.is_harmless(path):
+            self.queue.append((path, value))
+
+
+def has_watchable_state(kind: type) -> bool:
+    """Return False for the checker's objects, loggers and the like, and immutable values."""
+    origins = [module_origin(base.__module__) for base in kind.__mro__]
+    if origins[0] is Origin.CHECKER or Origin.DIAGNOSTIC in origins or kind in STATELESS:
+        return False
+    return top_level(str(kind.__module__)) not in VALUE_MODULES
+
+
+def defaults(function: FunctionType) -> Iterator[tuple[str, object]]:
+    """Yield the name and default value of each parameter that has one."""
+    positional = function.__code__.co_varnames[: function.__code__.co_argcount]
+    yield from zip(reversed(positional), reversed(function.__defaults__ or ()), strict=False)
+    yield from (function.__kwdefaults__ or {}).items()
+
+
+def imported_modules(code: CodeType, namespace: dict[str, Any]) -> Iterator[object]:
+    """Yield the modules that `code` imports when it runs, importing them now.
+
+    Their constants must have names before the first state is frozen or thawed. The optional
+    dependencies of a library are left alone, and found if their code runs.
+    """
+    # With `import_module` or `sys.modules`, any string constant may name a module.
+    if not DYNAMIC_IMPORT.isdisjoint(code.co_names) and origin_of(namespace) is Origin.USER:
+        names = [name for name in (namespace.get("__name__"), *code.co_consts) if type(name) is str]
+        yield from map(sys.modules.get, names)
+    for name, members, level in imports(code):
+        # Within the same package.
+        is_internal = level or top_level(name) == top_level(str(namespace.get("__name__")))
+        if is_internal or (origin_of(namespace) is Origin.USER and module_origin(name).is_checked):
+            with suppress(Exception, SystemExit):  # the handler will raise it again
+                # For `import a.b` this returns the package `a`, so the module itself follows.
+                yield __import__(name, namespace, None, members, level)
+                yield None if level else sys.modules.get(name)

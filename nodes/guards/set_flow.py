@@ -1,0 +1,855 @@
+"""Find where code may depend on the order of a set that the checker does not control.
+
+A set in a call's input is a view, which is iterated in every order (`values/sets.py`). One that is
+built during the call, or is a constant, is not. This taint analysis follows such sets through
+variables, attributes, containers and calls, which it resolves by name. A use that it does not
+recognize as free of order is reported.
+
+A value's *taint* is the set of paths that lead from it to such a set. Each step of a path is an
+attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last says what is there.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import fields, is_dataclass
+from functools import cached_property
+from itertools import islice, zip_longest
+from types import FunctionType, ModuleType
+from typing import Any, TypeAlias
+
+from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.analysis.set_usage import (
+    SET_OPERATORS,
+    Usage,
+    called_name,
+    classify_loop,
+    has_effects,
+    is_broadcast,
+    is_sending,
+    stored_names,
+)
+from roamcheck.nodes.analysis.syntax_trees import Def, Function, callable_name
+from roamcheck.nodes.values.sets import PLAIN_SETS
+
+from .reachability import Scan, defaults
+
+Taint: TypeAlias = frozenset[tuple[str, ...]]
+Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
+
+MEMBER = "[]"
+FIRST = ".0"  # of a pair
+SECOND = ".1"
+RESULT = "()"
+STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
+BUILT = "built"  # a set that becomes a view once it is stored in a node
+FIXED = "fixed"  # one that never does, such as an instance of a subclass
+KEYS = "keys"  # a view of a dict, whose operators build a set
+SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
+
+CLEAN: Taint = frozenset()
+NEW_SET: Taint = frozenset({(BUILT,)})
+MAX_PATH = 6
+MAX_CALL_DEPTH = 12
+MAX_MEMBERS = 64  # that are inspected in each constant container
+
+ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
+DISPLAYING = {"print", "debug", "info", "warning", "error", "exception"}
+FORMATTING = {"str", "repr", "ascii", "format", "dumps", "pformat"}
+ORDER_BLIND = (
+    {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "type", "hash", "choose"}
+    | {"send", "note", "issubset", "issuperset", "isdisjoint", "discard", "remove", "index"}
+    | {"update", "difference_update", "intersection_update", "symmetric_difference_update"}
+    | {"count", "setattr"}
+    | DISPLAYING
+)
+PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}  # keep the order
+DERIVING = {"union", "intersection", "difference", "symmetric_difference", "copy", "deepcopy"}
+STORING = {"append", "appendleft", "add", "insert", "setdefault"}
+FETCHING = {"get", "pop", "popleft", "setdefault"}
+
+
+def joined(taints: Iterable[Taint]) -> Taint:
+    return CLEAN.union(*taints)
+
+
+def wrapped(taint: Taint, step: str = MEMBER) -> Taint:
+    """Return the taint of a value from which `step` leads to a value with this taint."""
+    return frozenset((step, *path) for path in taint if len(path) < MAX_PATH)
+
+
+def followed(taint: Taint, step: str = MEMBER) -> Taint:
+    """Return the taint of what `step` leads to."""
+    return frozenset(path[1:] for path in taint if path[0] == step)
+
+
+def parts_of(taint: Taint) -> Taint:
+    """Return the taint of any member or attribute, since a NamedTuple's fields are both."""
+    return frozenset(path[1:] for path in taint if path[0] == MEMBER or path[0][0] == ".")
+
+
+def part_at(taint: Taint, index: object) -> Taint:
+    """Return the taint of the member at an index, leaving out the other half of a pair."""
+    other = {0: SECOND, 1: FIRST}.get(index) if type(index) is int else None
+    return parts_of(frozenset(path for path in taint if path[0] != other))
+
+
+def final_texts(node: ast.expr) -> list[ast.expr]:
+    """Return the f-strings that an expression may evaluate to."""
+    match node:
+        case ast.BoolOp(_, [*_, last]):
+            return final_texts(last)
+        case ast.IfExp(_, body, orelse):
+            return final_texts(body) + final_texts(orelse)
+    return [node] if isinstance(node, ast.JoinedStr) else []
+
+
+def is_set(taint: Taint) -> bool:
+    return (BUILT,) in taint or (FIXED,) in taint
+
+
+def holds_set(taint: Taint) -> bool:
+    return any(path[-1] != KEYS and RESULT not in path for path in taint)
+
+
+def taint_of(value: Any, leaf: str | None = None, depth: int = MAX_PATH - 1) -> Taint:
+    """Return the taint of an existing value. `leaf` overrides the kind of its sets."""
+    kind = type(value)
+    if kind is type and issubclass(value, set | frozenset):
+        return frozenset({(RESULT, BUILT if value in (set, frozenset) else FIXED)})
+    taint = CLEAN
+    if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and len(value) > 1:
+        # A class node refers to a mutable constant, instead of holding a copy.
+        taint = frozenset({(leaf or (BUILT if kind is frozenset else FIXED),)})
+    for step, part in contents(value) if depth else ():
+        taint |= wrapped(taint_of(part, leaf, depth - 1), step)
+    return taint
+
+
+def contents(value: Any) -> Iterable[tuple[str, Any]]:
+    """Return the attributes of a data object, or the first members of a container, with steps."""
+    kind: Any = type(value)
+    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
+        return zip((f".{name}" for name in kind._fields), value, strict=False)
+    if issubclass(kind, type | FunctionType | ModuleType):
+        return ()
+    if module_origin(kind.__module__).is_checked or kind.__name__ == "SimpleNamespace":
+        slots = [name for base in kind.__mro__ for name in vars(base).get("__slots__", ())]
+        names = [*slots, *getattr(value, "__dict__", ())]
+        return [(f".{name}", getattr(value, name, None)) for name in names if name[:2] != "__"]
+    if issubclass(kind, Mapping):
+        return [(MEMBER, part) for part in islice(value.values(), MAX_MEMBERS)]
+    if issubclass(kind, tuple | list | set | frozenset) or kind.__name__ == "deque":
+        return [(MEMBER, part) for part in islice(value, MAX_MEMBERS)]
+    return ()
+
+
+def is_inexact(value: Any, depth: int = 3) -> bool:
+    """Return whether a value has parts that may round in a sum, or tie although they differ."""
+    parts = [part for _, part in contents(value)] if depth else []
+    kinds = {*map(type, parts)}
+    if type(value) is float or not kinds.isdisjoint({set, frozenset, *PLAIN_SETS}):
+        return True
+    is_mixed = isinstance(value, Mapping | list) and {bool, int} <= kinds
+    return is_mixed or any(is_inexact(part, depth - 1) for part in parts)
+
+
+def has_partial_order(kind: type) -> bool:
+    """Return whether the instances of a class may differ although neither is less."""
+    if is_dataclass(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
+        return not all(field.compare for field in fields(kind))
+    return not {"__lt__", "__gt__"}.isdisjoint(vars(kind))
+
+
+def field_names(kind: Any) -> Sequence[str]:
+    return [f.name for f in fields(kind)] if is_dataclass(kind) else getattr(kind, "_fields", ())
+
+
+def attributes_in(taints: Taints) -> Taints:
+    return {name: taint for name, taint in taints.items() if taint and name.startswith(".")}
+
+
+class SetFlow:
+    """Finds the places where `functions` may iterate over a set whose order is not explored.
+
+    `scan` has the constants that they can reach. `inputs` are nodes and messages as calls get them.
+    `properties` has the code of the property functions. With `keeps_sets`, a set does not become a
+    view when it is stored. With `observes_sends`, the order of a broadcast matters. Without
+    `follows_libraries`, the calls that library code makes are not entered: by name alone, `add`
+    would lead to every class of a large library.
+    """
+
+    def __init__(
+        self,
+        functions: Sequence[Function],
+        scan: Scan,
+        inputs: Sequence[object],
+        properties: Container[object],
+        keeps_sets: bool,
+        observes_sends: bool,
+        follows_libraries: bool = True,
+    ) -> None:
+        self.follows_libraries = follows_libraries
+        self.properties = properties
+        self.keeps_sets = keeps_sets
+        self.observes_sends = observes_sends
+        self.by_name: dict[str, list[Function]] = {}  # a constructor is under its class's name
+        for function in functions:
+            self.by_name.setdefault(callable_name(function.code), []).append(function)
+        self.classes = [
+            kind
+            for kind in scan.visited.values()
+            if isinstance(kind, type) and module_origin(kind.__module__).is_checked
+        ]
+        self.captured: dict[object, dict[str, object]] = {}  # defaults and closures, by code
+        for value in scan.visited.values():
+            if type(value) is FunctionType and id(value.__code__) in scan.code:
+                self.captured.setdefault(value.__code__, {}).update(captured_by(value))
+        self.kept: Taints = {}  # of the attributes, at the start of any call
+        self.known: list[tuple[str, object]] = []  # values that attributes have, by ".name"
+        for kind in self.classes:
+            for name, value in vars(kind).items():
+                if name not in field_names(kind) and name[:2] != "__":
+                    self.add_attribute(f".{name}", value, None)
+        for value in inputs:
+            for step, part in contents(value):
+                self.add_attribute(step, part, FIXED)
+        # The results of `analyze`, by the function and the taints with which it was entered.
+        self.summaries: dict[tuple[Function, object], tuple[Taint, Taints]] = {}
+        self.places: dict[tuple[Function, int], None] = {}  # the findings, with line numbers
+
+    def add_attribute(self, name: str, value: object, leaf: str | None) -> None:
+        self.known.append((name, value))
+        if taint := taint_of(value, leaf):
+            self.kept[name] = self.kept.get(name, CLEAN) | taint
+
+    def keep(self, name: str, taint: Taint) -> None:
+        """Record that an attribute gets a value, of whose sets later calls see some unchanged."""
+        lasting = (FIXED, BUILT, KEYS) if self.keeps_sets else (FIXED,)
+        if paths := {path for path in taint if path[-1] in lasting}:
+            self.kept[name] = self.kept.get(name, CLEAN) | paths
+
+    def passed(self, taints: Taints) -> Taints:
+        """Return the taints of attributes that go into a call, or come out of it.
+
+        With `keeps_sets`, `kept` has them already. A function would otherwise be analyzed once for
+        each combination of them, which does not end in a large library.
+        """
+        if self.keeps_sets:
+            return {STORED: taints[STORED]} if taints.get(STORED) else {}
+        return attributes_in(taints)
+
+    def ordered_uses(self, roots: Iterable[Function]) -> Iterable[tuple[Function, int]]:
+        """Return the function and line of each use that may reveal the order of such a set."""
+        roots = [*roots]
+        before = None
+        while before != self.kept:  # it only grows, and paths are bounded
+            before = dict(self.kept)
+            self.summaries.clear()
+            for function in roots:
+                self.analyze(function, {}, 0)
+        return self.places
+
+    def analyze(self, function: Function, taints: Taints, depth: int) -> tuple[Taint, Taints]:
+        """Return the taint of a function's result, and of the attributes after the call.
+
+        `taints` are those of the parameters and attributes on entry.
+        """
+        key = function, frozenset(item for item in taints.items() if item[1])
+        if key not in self.summaries:
+            if depth == MAX_CALL_DEPTH:
+                self.give_up(function, taints)
+                return CLEAN, {}
+            self.summaries[key] = CLEAN, {}  # for recursive calls
+            body = Body(self, function, dict(taints), depth)
+            body.visit_block(function.body)
+            for closure in body.closures:  # it may capture variables that were assigned later
+                body.visit_closure(closure)
+            self.summaries[key] = body.result, attributes_in(body.taints)
+        return self.summaries[key]
+
+    def give_up(self, function: Function, taints: Taints) -> None:
+        """Account for a call that is too deep to follow.
+
+        Its attributes may be read by any function, each of which is analyzed from its start. So
+        only a set among the arguments is a reason to report the call itself.
+        """
+        for name, taint in taints.items():
+            if name.startswith("."):
+                self.kept[name] = self.kept.get(name, CLEAN) | taint
+            elif holds_set(taint):
+                self.places[function, function.code.co_firstlineno] = None
+
+    def has_effects(self, node: ast.AST) -> bool:
+        """Return whether an expression, or a function that it calls, may change an object."""
+        queue = [node]
+        for tree in queue:  # the queue grows during the loop
+            for part in ast.walk(tree):
+                is_place = isinstance(part, ast.Attribute | ast.Subscript)
+                if is_place and not isinstance(part.ctx, ast.Load):  # type: ignore[attr-defined]
+                    return True
+                # A constructor assigns only to its new instance.
+                callees = self.by_name.get(called_name(part), ())
+                trees = (f.tree for f in callees if not f.code.co_name.startswith("__"))
+                queue += [tree for tree in trees if tree not in queue]
+        return any(map(has_effects, queue))
+
+    @cached_property
+    def may_tie(self) -> bool:
+        return any(map(has_partial_order, self.classes))
+
+
+def captured_by(function: FunctionType) -> Iterable[tuple[str, object]]:
+    """Yield the name and value of each default and closure variable."""
+    yield from defaults(function)
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        try:
+            yield name, cell.cell_contents
+        except ValueError:  # an unbound variable
+            continue
+
+
+class Body:
+    """One pass over a function's syntax tree, which reports where it iterates over a set.
+
+    `taints` has the current taint of each variable and ".attribute". `depth` counts the enclosing
+    calls. A consumer is *blind* if, like `len`, it gives the same result for any order.
+    """
+
+    def __init__(self, flow: SetFlow, function: Function, taints: Taints, depth: int) -> None:
+        self.flow = flow
+        self.function = function
+        self.taints = taints
+        self.depth = depth
+        is_followed = flow.follows_libraries or origin_of(function.namespace) is Origin.USER
+        self.callees = flow.by_name if is_followed else {}
+        self.result = CLEAN  # of all that was returned so far
+        self.closures: dict[Def, None] = {}
+        self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
+        self.is_property = not depth and function.code in flow.properties
+        self.verdict_texts: list[ast.expr] = []  # these describe a violation, whatever they say
+        self.loops = 0  # around the current statement
+        self.is_displayed = False  # whether the current expression is an argument of a log call
+
+    @cached_property
+    def scope(self) -> dict[str, object]:
+        builtins = {"set": set, "frozenset": frozenset}
+        return builtins | self.function.scope() | self.flow.captured.get(self.function.code, {})
+
+    def report(self, node: ast.AST) -> None:
+        self.flow.places[self.function, node.lineno] = None  # type: ignore[attr-defined]
+
+    def visit_all(self, nodes: Iterable[ast.AST]) -> list[Taint]:
+        return [self.visit(node) for node in nodes]
+
+    def visit_block(self, statements: Sequence[ast.AST]) -> None:
+        for statement, following in zip_longest(statements, statements[1:]):
+            match statement, following:
+                case ast.Assign([ast.Name()], ast.JoinedStr()), ast.Raise():
+                    pass  # the order can only affect the error's text
+                case _:
+                    self.visit(statement)
+
+    def visit(self, node: ast.AST, is_blind: bool = False) -> Taint:
+        """Return the taint of an expression whose consumer may not be given a broadcast."""
+        taint = self.visit_result(node, is_blind)
+        if (SENDS,) in taint and not is_blind:
+            self.report(node)
+        return taint - {(SENDS,)}
+
+    def visit_result(self, node: ast.AST, is_blind: bool = False) -> Taint:
+        """Return the taint of an expression that may be on its way to the handler's result."""
+        match node:
+            case ast.stmt():
+                self.visit_statement(node)
+            case ast.Name(name):
+                return self.taints[name] if name in self.taints else taint_of(self.scope.get(name))
+            case ast.Attribute():
+                return self.visit_attribute(node)
+            case ast.Call():
+                return self.visit_call(node, is_blind)
+            case ast.Set(members):
+                return NEW_SET | self.visit_display(members, is_blind=True)
+            case ast.Tuple([first, second]) if ast.Starred not in (type(first), type(second)):
+                pair = wrapped(self.visit(first), FIRST)
+                taint = self.visit_result(second)  # perhaps the sends, after the node
+                return pair | wrapped(taint - {(SENDS,)}, SECOND) | (taint & {(SENDS,)})
+            case ast.List(members) | ast.Tuple(members):
+                return self.visit_display(members, is_blind)
+            case ast.SetComp() | ast.ListComp() | ast.DictComp() | ast.GeneratorExp():
+                return self.visit_comprehension(node, is_blind)
+            case ast.Dict(keys, values):
+                self.visit_all(filter(None, keys))
+                pairs = zip(keys, self.visit_all(values), strict=True)
+                return joined(taint if key is None else wrapped(taint) for key, taint in pairs)
+            case ast.Starred(value):
+                return self.iterate(value, self.visit(value))
+            case ast.Await(value):  # a call of `async def` already has the taint of its result
+                return self.visit_result(value, is_blind)
+            case ast.Yield(ast.expr() as value):
+                taint = self.visit_result(value)
+                self.result |= wrapped(taint) | (taint & {(SENDS,)})
+            case ast.YieldFrom(value):
+                taint = self.visit_result(value)
+                self.result |= wrapped(self.iterate(value, taint)) | (taint & {(SENDS,)})
+            case ast.Subscript(value, index):
+                taint, _ = self.visit_all([value, index])
+                if isinstance(index, ast.Slice):
+                    return wrapped(parts_of(taint))
+                return part_at(taint, getattr(index, "value", None))
+            case ast.BinOp(left, operator, right):
+                return self.visit_operator(left, operator, right)
+            case ast.JoinedStr() if node in self.verdict_texts:
+                pass
+            case ast.FormattedValue(value):
+                self.format(value, self.visit(value))
+            case ast.BoolOp(_, values):
+                return joined(map(self.visit_result, values))
+            case ast.IfExp(test, body, orelse):
+                self.visit(test, is_blind=True)
+                return self.visit_result(body) | self.visit_result(orelse)
+            case ast.Compare(left, [ast.In() | ast.NotIn()], [container]):
+                self.visit(left)
+                self.visit(container, is_blind=True)
+            case ast.NamedExpr(target, value):
+                self.assign(target, taint := self.visit(value))
+                return taint
+            case ast.Lambda(_, body):
+                return wrapped(self.visit(body), RESULT)
+            case _:
+                self.visit_all(ast.iter_child_nodes(node))
+        return CLEAN
+
+    def visit_display(self, members: Iterable[ast.expr], is_blind: bool) -> Taint:
+        """Return the taint of `[*a, b]` or the like. It is a broadcast if it has one as a part."""
+        taint = CLEAN
+        for member in members:
+            if isinstance(member, ast.Starred):
+                part = self.visit_result(member.value, is_blind)
+                taint |= wrapped(self.iterate(member, part, is_blind))
+            else:
+                part = self.visit_result(member)
+                taint |= wrapped(part - {(SENDS,)})
+            taint |= part & {(SENDS,)}
+        return taint
+
+    def visit_statement(self, node: ast.stmt) -> None:
+        """Apply a statement's assignments to the taints, and visit its expressions."""
+        match node:
+            case ast.Assign([ast.Tuple(targets)], ast.Tuple(values)) if len(targets) == len(values):
+                for target, taint in zip(targets, [*map(self.visit_result, values)], strict=True):
+                    self.assign(target, taint)
+            case ast.Assign(targets, value):
+                taint = self.visit_result(value)
+                for target in targets:
+                    self.assign(target, taint)
+                    if isinstance(target, ast.Name) and isinstance(value, ast.Name):
+                        self.aliases.setdefault(target.id, []).append(value.id)
+                        self.aliases.setdefault(value.id, []).append(target.id)
+            case ast.AnnAssign(target, _, value):
+                if value is not None:
+                    self.assign(target, self.visit_result(value))
+            case ast.AugAssign(target, operator, value):
+                self.assign(target, self.visit_operator(target, operator, value))
+            case ast.For() | ast.AsyncFor() | ast.While():
+                self.visit_loop(node)
+            case ast.If(test, body, orelse):
+                self.visit(test, is_blind=True)
+                self.visit_branches([body, orelse])
+            case ast.Try(body, handlers, orelse, finalbody):
+                # An exception may skip any part of the body.
+                for statement in body:
+                    self.visit_branches([[statement], []])
+                self.visit_branches([orelse, *(handler.body for handler in handlers)])
+                self.visit_block(finalbody)
+            case ast.Match(subject, cases):
+                taint = self.visit(subject)
+                for case in cases:
+                    self.bind_pattern(case.pattern, taint)
+                # []: no case matches.
+                self.visit_branches([[], *([*filter(None, [c.guard]), *c.body] for c in cases)])
+            case ast.Return(ast.expr() as value):
+                self.verdict_texts = final_texts(value) if self.is_property else []
+                taint = self.visit_result(value)
+                self.result |= taint
+            case ast.FunctionDef() | ast.AsyncFunctionDef():
+                self.closures[node] = None
+                self.visit_closure(node)
+            case ast.Assert(test):
+                self.visit(test, is_blind=True)
+            case ast.Raise():
+                pass  # the order can only affect the error's text
+            case _:
+                self.visit_all(ast.iter_child_nodes(node))
+
+    def visit_closure(self, node: Def) -> None:
+        """Visit a nested function with the present taints of the variables that it captures."""
+        inner = Body(self.flow, self.function, dict(self.taints), self.depth)
+        inner.is_property = False
+        inner.visit_block(node.body)
+        self.taints[node.name] = wrapped(inner.result, RESULT)
+
+    def bind_pattern(self, pattern: ast.AST, taint: Taint) -> None:
+        if name := getattr(pattern, "name", None):
+            self.taints[name] = self.taints.get(name, CLEAN) | taint
+        is_whole = isinstance(pattern, ast.MatchAs | ast.MatchOr)
+        for part in ast.iter_child_nodes(pattern):
+            self.bind_pattern(part, taint if is_whole else parts_of(taint))
+
+    def visit_branches(self, branches: Iterable[Sequence[ast.AST]]) -> None:
+        """Visit alternative blocks from the same taints, and join the taints after them."""
+        before = self.taints
+        after: Taints = {}
+        for branch in branches:
+            self.taints = dict(before)
+            self.visit_block(branch)
+            after |= {name: taint | after.get(name, CLEAN) for name, taint in self.taints.items()}
+        self.taints = after
+
+    def visit_loop(self, node: ast.For | ast.AsyncFor | ast.While) -> None:
+        """Visit a loop again until a pass sees all that the previous one has assigned."""
+        self.loops += 1
+        before = None
+        while before != self.taints:
+            before = dict(self.taints)
+            if isinstance(node, ast.While):
+                self.visit(node.test, is_blind=True)
+            else:
+                source = self.visit(node.iter)
+                is_blind = is_set(source) and isinstance(node, ast.For) and self.is_blind_loop(node)
+                self.assign(node.target, self.iterate(node.iter, source, is_blind))
+            self.visit_branches([node.body, node.orelse])
+            self.taints |= {n: taint | self.taints.get(n, CLEAN) for n, taint in before.items()}
+        self.loops -= 1
+
+    def is_blind_loop(self, loop: ast.For) -> bool:
+        """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
+        usage = classify_loop(loop, self.function.tree)
+        parts = [part for statement in loop.body for part in ast.walk(statement)]
+        calls = [p for p in parts if called_name(p) in self.flow.by_name and not is_sending(p)]
+        if usage is Usage.UNKNOWN or any(map(self.flow.has_effects, calls)):
+            return False
+        if not isinstance(usage, Usage):
+            return self.is_property or not usage.returns_texts
+        if usage is Usage.FOLD:
+            return True
+        for part in parts:
+            match part:
+                case ast.AugAssign(ast.Name(name)) | ast.Attribute(
+                    ast.Name(name), "append" | "extend"
+                ):
+                    self.taints[name] = self.taints.get(name, CLEAN) | {(SENDS,)}
+                case ast.Yield():
+                    self.result |= {(SENDS,)}
+        return not self.flow.observes_sends
+
+    def visit_comprehension(self, node: Any, is_blind: bool) -> Taint:
+        """Return a comprehension's taint. Its loop variables do not outlive it."""
+        outer = dict(self.taints)
+        taint = NEW_SET if isinstance(node, ast.SetComp) else CLEAN
+        is_blind = (is_blind and not isinstance(node, ast.DictComp)) or bool(taint)
+        for clause in node.generators:
+            source = self.visit(clause.iter, is_blind)
+            is_innocent = is_blind
+            if is_set(source) and is_broadcast(node) and not self.flow.observes_sends:
+                taint |= {(SENDS,)}
+                is_innocent = True
+            is_innocent = is_innocent and not (is_set(source) and self.flow.has_effects(node))
+            self.assign(clause.target, self.iterate(clause.iter, source, is_innocent))
+            self.visit_all(clause.ifs)
+        parts = [node.key, node.value] if isinstance(node, ast.DictComp) else [node.elt]
+        taint |= wrapped(joined(self.visit_all(parts)))
+        self.taints = outer | attributes_in(self.taints)
+        return taint
+
+    def visit_operator(self, left: ast.expr, operator: ast.operator, right: ast.expr) -> Taint:
+        if isinstance(operator, ast.Add):  # `items += members` iterates over the members
+            first = self.visit_result(left)
+            second = self.visit_result(right)
+            return first | wrapped(self.iterate(right, second)) | (second & {(SENDS,)})
+        first, second = self.visit_all([left, right])
+        if isinstance(operator, ast.Mod):
+            self.format(right, second)
+        if not isinstance(operator, SET_OPERATORS):
+            return first | second if isinstance(operator, ast.Mult) else CLEAN
+        if (KEYS,) in first | second:
+            return NEW_SET
+        # The result has the class of the left operand, so one derived from a view is a view.
+        return first | wrapped(followed(second))
+
+    def visit_attribute(self, node: ast.Attribute) -> Taint:
+        """Return the taint of an attribute's stored value, and of any property so named."""
+        name = f".{node.attr}"
+        taint = followed(self.visit(node.value), name)
+        if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
+            return taint_of(vars(module).get(node.attr))
+        for function in self.callees.get(node.attr, ()):
+            for decorator in getattr(function.tree, "decorator_list", ()):
+                if ast.unparse(decorator).endswith("property"):
+                    taint |= self.enter(function, self.visit(node.value), [], {})
+        return taint | self.taints.get(name, CLEAN) | self.flow.kept.get(name, CLEAN)
+
+    def resolve(self, node: ast.expr) -> object:
+        """Return the constant that a name, or an attribute of a module, refers to; or None."""
+        if isinstance(node, ast.Attribute):
+            owner = self.resolve(node.value)
+            return vars(owner).get(node.attr) if type(owner) is ModuleType else None
+        return self.scope.get(node.id) if isinstance(node, ast.Name) else None
+
+    def visit_call(self, node: ast.Call, is_blind: bool) -> Taint:
+        """Return the taint of a call's result, and report the sets that the call may iterate over.
+
+        The callee is known only by name, so every analyzed function of that name is entered. An
+        unknown function is assumed to iterate over its arguments, at any depth.
+        """
+        name = called_name(node)
+        owner = node.func.value if isinstance(node.func, ast.Attribute) else None
+        receiver = self.visit_result(owner) if owner else CLEAN
+        if (SENDS,) in receiver and name not in ("append", "extend"):
+            self.report(node)
+        returned = followed(self.visit(node.func) if not owner or not receiver else CLEAN, RESULT)
+        callees = self.callees.get(name, [])
+        kind = self.resolve(node.func)
+        is_blind = self.is_blind_call(node, is_blind) or is_set(returned) or name in DERIVING
+        was_displayed = self.is_displayed
+        self.is_displayed |= name in DISPLAYING
+        passes_sends = name in ("Change", "list", "tuple", "extend")
+        visit = self.visit_result if passes_sends else self.visit
+        arguments = [visit(argument, is_blind) for argument in node.args]
+        keywords = {str(keyword.arg): visit(keyword.value) for keyword in node.keywords}
+        self.is_displayed = was_displayed
+        given = joined([*arguments, *keywords.values()])
+        if name in FORMATTING and not callees:
+            self.format(node, given)
+            return CLEAN
+        if name in ("replace", "_replace") or field_names(kind) or name == "Change":
+            base = arguments[0] if name == "replace" and arguments else receiver
+            values = dict(zip(field_names(kind), arguments, strict=False)) | keywords
+            return self.construct(kind, base, {} if name == "Change" else values, callees)
+        entered = joined(self.enter(callee, receiver, arguments, keywords) for callee in callees)
+        result = returned | entered
+        if callees and (stored := self.taints.pop(STORED, CLEAN)):
+            for argument in node.args:
+                self.store(argument, stored)
+        if is_set(returned):  # `set(...)`, or a subclass
+            return result | wrapped(parts_of(given))
+        if name in DERIVING:
+            is_unbound = owner is None or (not receiver and self.resolve(owner) is not None)
+            builds = owner is not None and self.resolve(owner) in (set, frozenset)
+            return result | receiver | (NEW_SET if builds else given if is_unbound else CLEAN)
+        if owner and name in STORING | FETCHING | {"values", "items", "keys", "extend", "update"}:
+            return result | self.access_container(node, owner, receiver, arguments)
+        if callees or name in ORDER_BLIND - {"choose"} or (name == "broadcast" and is_blind):
+            return result
+        if name == "getattr":
+            return parts_of(given) | joined(attributes_in(self.taints).values()) | given
+        # An unknown function may call its arguments, and return their parts in any shape.
+        if is_set(given) and not is_blind:
+            self.report(node)
+        parts = parts_of(given) | followed(given, RESULT)
+        parts |= self.visit_callbacks(node, parts_of(given))
+        if name in ("next", "min", "max", "choose", "reduce", "sum"):
+            return result | parts
+        if name == "enumerate":
+            return wrapped(wrapped(parts, SECOND))
+        if name in ("zip", "product", "combinations", "permutations", "pairwise"):
+            return wrapped(wrapped(parts))
+        if name == "dict":
+            parts |= parts_of(parts) | joined(keywords.values())
+        return result | wrapped(parts) | (given & {(SENDS,)})
+
+    def visit_callbacks(self, node: ast.Call, members: Taint) -> Taint:
+        """Visit the functions that a call such as `map` applies to members with this taint."""
+        callbacks = [keyword.value for keyword in node.keywords if keyword.arg == "key"]
+        callbacks += [argument for argument in node.args if isinstance(argument, ast.Lambda)]
+        callbacks += node.args[:1] if called_name(node) in ("map", "filter", "reduce") else ()
+        outer = self.taints
+        result = CLEAN
+        for callback in callbacks if members else ():
+            if isinstance(callback, ast.Lambda):
+                self.taints = outer | {parameter.arg: members for parameter in callback.args.args}
+                result |= self.visit(callback.body)
+            else:
+                self.taints = outer | {MEMBER: members}
+                call = ast.Call(callback, [ast.Name(MEMBER)], [])
+                result |= self.visit(ast.fix_missing_locations(ast.copy_location(call, node)))
+        self.taints = outer
+        return CLEAN if called_name(node) in ORDERING | {"filter"} else result
+
+    def is_blind_call(self, node: ast.Call, has_blind_consumer: bool) -> bool:
+        """Return whether the order of a call's arguments cannot show in its consumer."""
+        name = called_name(node)
+        if name == "broadcast":
+            return not self.flow.observes_sends
+        if name in PASSING:
+            return has_blind_consumer
+        if name not in ORDERING:
+            return name in ORDER_BLIND
+        # With a key, members may tie. A sum of sequences concatenates them.
+        starts = node.args[1:] if name == "sum" else []
+        if any(keyword.arg == "key" for keyword in node.keywords) or not all(
+            isinstance(start, ast.Constant) for start in starts
+        ):
+            return False
+        return not (self.flow.may_tie and name != "sum") and not self.may_be_inexact(node)
+
+    def may_be_inexact(self, node: ast.Call) -> bool:
+        """Return whether floats or the like may occur in the values that an aggregate gets."""
+        values = getattr(node.args[0], "elt", node.args[0]) if node.args else node
+        if isinstance(values, ast.Compare) or called_name(values) == "len":
+            return False
+        is_sum = called_name(node) == "sum"
+        variables = stored_names(node)
+        for part in ast.walk(node):
+            known: list[object] = []
+            match part:
+                case ast.Div() | ast.Constant(float()) | ast.Name("float"):
+                    known = [0.0]
+                case ast.Name(name) if name not in variables:
+                    known = [self.scope.get(name)]
+                case ast.Attribute(_, name):
+                    known = [value for key, value in self.flow.known if key == f".{name}"]
+            # Equal floats are interchangeable in a sort, so there only mixed values count.
+            if any(is_inexact(v) and (is_sum or type(v) is not float) for v in known):
+                return True
+        return False
+
+    def construct(
+        self, kind: Any, base: Taint, values: Taints, callees: Iterable[Function]
+    ) -> Taint:
+        """Return the taint of a new record with these fields, and otherwise those of `base`."""
+        if is_dataclass(kind):
+            for field in fields(kind):
+                default = taint_of(field.default) | followed(
+                    taint_of(field.default_factory), RESULT
+                )
+                values.setdefault(field.name, default)
+        taint = frozenset(path for path in base if path[0][1:] not in values)
+        for name, value in values.items():
+            self.flow.keep(f".{name}", value)
+            taint |= wrapped(value, f".{name}")
+        for callee in callees:
+            self.enter(callee, taint, [], {})
+        return taint
+
+    def access_container(
+        self, node: ast.Call, owner: ast.expr, taint: Taint, arguments: list[Taint]
+    ) -> Taint:
+        """Return the taint of the result of a method of `owner`, a container with this taint."""
+        method = called_name(node)
+        given = joined(arguments)
+        if method == "values":
+            return wrapped(followed(taint))
+        if method in ("keys", "items"):  # a value is inside a (key, value) pair
+            values = wrapped(followed(taint), SECOND) if method == "items" else CLEAN
+            return wrapped(values) | {(KEYS,)}
+        if method in ("extend", "update"):
+            match owner:  # the empty default gets several members
+                case ast.Call(ast.Attribute(table, "setdefault"), [_, empty]):
+                    self.store(table, wrapped(self.visit(empty)))
+            # A dict keeps the order of its update, but only a set is updated from a set.
+            is_blind = method == "update" and not self.is_mapping(owner)
+            self.store(owner, wrapped(self.iterate(node, given, is_blind)) | (given & {(SENDS,)}))
+        # Outside a loop, `setdefault(key, set()).add(x)` makes a set with only one order.
+        elif method in STORING and not self.is_empty_default(node):
+            self.store(owner, wrapped(given))
+        if method not in FETCHING:
+            return CLEAN
+        default = CLEAN if self.is_empty_default(node) else joined(arguments[1:])
+        return self.iterate(owner, taint) | default
+
+    def is_mapping(self, node: ast.expr) -> bool:
+        """Return whether a variable or attribute is known to hold a dict, such as a Counter."""
+        if isinstance(node, ast.Attribute):
+            return any(k == f".{node.attr}" and isinstance(v, dict) for k, v in self.flow.known)
+        return (
+            isinstance(node, ast.Name)
+            and not is_set(self.taints.get(node.id, NEW_SET))
+            and any(
+                isinstance(part, ast.Assign)
+                and node.id in stored_names(part)
+                and (
+                    isinstance(part.value, ast.Dict)
+                    or called_name(part.value) in ("dict", "Counter")
+                )
+                for part in ast.walk(self.function.tree)
+            )
+        )
+
+    def is_empty_default(self, node: ast.Call) -> bool:
+        """Return whether a call such as `get(key, set())` supplies a set of at most one member."""
+        match node.args:
+            case [_, ast.Call(ast.Name(name), [])] if called_name(node) in FETCHING:
+                may_grow = self.loops or self.flow.keeps_sets
+                return name == "frozenset" or called_name(node) != "setdefault" or not may_grow
+        return False
+
+    def enter(
+        self, callee: Function, receiver: Taint, arguments: list[Taint], keywords: Taints
+    ) -> Taint:
+        """Analyze a call with arguments of these taints, and return the taint of its result.
+
+        The callee sees the caller's attribute taints, and its own are copied back.
+        """
+        parameters = callee.tree.args
+        names = [parameter.arg for parameter in (*parameters.posonlyargs, *parameters.args)]
+        if names[:1] in (["self"], ["cls"]):
+            arguments = [receiver, *arguments]
+        bound = dict(zip(names, arguments, strict=False)) | keywords
+        if parameters.vararg:
+            bound[parameters.vararg.arg] = wrapped(joined(arguments[len(names) :]))
+        if parameters.kwarg:
+            bound[parameters.kwarg.arg] = wrapped(joined(keywords.values()))
+        taints = self.flow.passed(self.taints) | {n: taint for n, taint in bound.items() if taint}
+        result, attributes = self.flow.analyze(callee, taints, self.depth + 1)
+        self.taints |= self.flow.passed(attributes)
+        return result
+
+    def iterate(self, node: ast.AST, taint: Taint, is_blind: bool = False) -> Taint:
+        """Report the iteration if it is over a set, and return the taint of the members."""
+        if is_set(taint) and not is_blind:
+            self.report(node)
+        return parts_of(taint)
+
+    def format(self, node: ast.expr, taint: Taint) -> None:
+        """Report a text that shows a set, at any depth, unless it only goes to a log."""
+        if holds_set(taint) and not self.is_displayed:
+            self.report(node)
+
+    def assign(self, target: ast.expr, taint: Taint) -> None:
+        """Give an assignment's target this taint. Unpacking a set is reported as an iteration."""
+        match target:
+            case ast.Name(name):
+                self.taints[name] = taint
+                return
+            case ast.Attribute(_, name):
+                self.taints[f".{name}"] = taint
+                self.flow.keep(f".{name}", taint)
+            case ast.Subscript(container):
+                self.store(container, wrapped(taint))
+            case ast.Starred(value):
+                self.assign(value, wrapped(taint))
+            case ast.Tuple(parts) | ast.List(parts):
+                # `(x,) = members` needs a single member, so it reveals no order.
+                is_single = len(parts) == 1 and not isinstance(parts[0], ast.Starred)
+                member = self.iterate(target, taint, is_single)
+                if (SENDS,) in taint and len(parts) == 2:  # as in `node, sends = self.step()`
+                    self.assign(parts[0], member)
+                    self.assign(parts[1], member | {(SENDS,)})
+                    return
+                for index, part in enumerate(parts):
+                    is_pair = len(parts) == 2 and not isinstance(part, ast.Starred)
+                    self.assign(part, part_at(taint, index) if is_pair else member)
+        if (SENDS,) in taint:
+            self.report(target)
+
+    def store(self, container: ast.expr, taint: Taint) -> None:
+        """Add to the taint of a container that is changed in place."""
+        if taint:
+            self.assign(container, self.visit_result(container) | taint)
+        if taint and isinstance(container, ast.Name):
+            if container.id in (parameter.arg for parameter in self.function.tree.args.args):
+                self.taints[STORED] = self.taints.get(STORED, CLEAN) | taint
+            for alias in self.aliases.get(container.id, ()):
+                self.taints[alias] = self.taints.get(alias, CLEAN) | taint

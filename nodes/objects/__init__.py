@@ -1,0 +1,1 @@
+"""How a mutable object is frozen into a value, its *form*, and restored from it."""

@@ -1,0 +1,178 @@
+"""Where the instances of a class keep their state, and whether they have an identity."""
+
+from __future__ import annotations
+
+import builtins
+import types
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum
+from functools import _lru_cache_wrapper
+from logging import Logger
+from struct import calcsize
+from typing import Any, NewType, TypeVar
+
+from roamcheck.nodes.class_caches import class_cache
+from roamcheck.nodes.class_node import Blueprint, Node
+from roamcheck.nodes.runtime import Reader
+from roamcheck.nodes.values.identity import ExactTuple, is_standard
+from roamcheck.nodes.values.sets import PLAIN_SETS
+
+from .adapters import ADAPTERS, PLAIN, Adapter, pickle_adapter
+from .forms import OPAQUE
+
+# The checker's own subclasses, which are frozen as the built-in types that they stand for.
+SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
+TWIN_OF = "_twin_of"  # the attribute in which a subclass that a check has made names its base
+# Instances of these are part of the program, except for closures and bound methods.
+PROGRAM_TYPES: tuple[Any, ...] = (
+    *(type, Enum, Logger, TypeVar, NewType, _lru_cache_wrapper),
+    *(types.ModuleType, types.FunctionType, types.BuiltinFunctionType),
+    *(types.MethodDescriptorType, types.WrapperDescriptorType, types.MemberDescriptorType),
+    *(types.GetSetDescriptorType, types.EllipsisType, types.NotImplementedType),
+    *filter(None, [vars(builtins).get("sentinel")]),  # new in Python 3.15
+)
+# Immutable values whose attributes include lazily filled caches; pickling omits those.
+PYTHON_VALUE_MODULES = ("fractions", "ipaddress", "pathlib", "typing")
+NATIVE_VALUE_MODULES = ("builtins", "datetime", "decimal", "re", "types", "numpy")
+EXCEPTION_FIELDS = ("args", "__cause__", "__context__", "characters_written")
+HEAP_TYPE = 1 << 9  # CPython's Py_TPFLAGS_HEAPTYPE
+POINTER = calcsize("P")
+
+
+@dataclass(frozen=True, slots=True)
+class ClassLayout:
+    """Where the instances of the class `kind` keep their state, and how they are frozen."""
+
+    kind: Any
+    base: Any  # the nearest base class that is written in C
+    adapter: Adapter  # reads and rebuilds the state of that base
+    slots: dict[str, Any]  # descriptors, by their names in forms
+    nullable: frozenset[str] = frozenset()  # slots that read as None while they are unset
+    has_dict: bool = False
+    has_identity: bool = False  # whether sharing an instance differs from copying it
+    is_frozen: bool = False  # has an identity, which programs rarely depend on
+    is_program: bool = False  # instances are code, such as classes, and are held by name
+    is_node: bool = False
+
+
+def reader_layout(kind: Any, readers: Mapping[type, Reader]) -> ClassLayout | None:
+    """Return the layout of a class that one of the readers covers, or else None."""
+    for base in kind.__mro__:
+        if reader := readers.get(base):
+            return ClassLayout(
+                kind=kind,
+                base=base,
+                adapter=Adapter(OPAQUE, reader.read),
+                slots={} if reader.is_whole else python_slots(kind),
+                has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
+                has_identity=not reader.is_value,
+            )
+    return None
+
+
+@class_cache
+def class_layout(kind: Any) -> ClassLayout:
+    """Return the layout of a class, which depends mostly on its nearest base written in C."""
+    base = kind = SUBSTITUTES.get(kind, kind)
+    is_program = issubclass(kind, PROGRAM_TYPES)
+    # A Fraction or a path caches results in its attributes. Its pickled state omits them.
+    if package(kind) in PYTHON_VALUE_MODULES and is_standard(kind) and has_value_hash(kind):
+        adapter = pickle_adapter(kind, needs_trial=False)
+        return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, is_program=is_program)
+    while not is_native(base):
+        base = base.__base__
+    fields = exception_fields(base)
+    slots = fields | python_slots(kind)
+    has_dict = bool(kind.__dictoffset__)
+    # An immutable built-in, such as a date, is compared by value, so aliases of it do not matter.
+    is_value = has_value_hash(base) and base is not memoryview
+    is_value &= package(base) in NATIVE_VALUE_MODULES or issubclass(base, tuple)
+    return ClassLayout(
+        kind=kind,
+        base=base,
+        adapter=ADAPTERS.get(base) or default_adapter(base),
+        slots=slots,
+        nullable=frozenset(fields),
+        has_dict=has_dict,
+        has_identity=has_dict or bool(slots) or not (is_value or base is slice),
+        is_frozen=is_value or is_frozen_class(kind),
+        is_program=is_program,
+        is_node=issubclass(kind, Node | Blueprint),
+    )
+
+
+def package(kind: type) -> str:
+    return str(kind.__module__).partition(".")[0]
+
+
+def has_value_hash(kind: Any) -> bool:
+    return kind.__hash__ not in (None, object.__hash__)
+
+
+def default_adapter(base: type) -> Adapter:
+    """Return the adapter of a C type that is not in ADAPTERS.
+
+    If its instances are no larger than plain objects, it has no hidden state. Otherwise the pickle
+    protocol is the only way to read that state.
+    """
+    # The fields of a built-in exception are read as slots, so they are not hidden state.
+    if issubclass(base, BaseException):
+        is_plain = package(base) == "builtins" or storage(base) <= storage(BaseException)
+    else:
+        is_plain = storage(base) <= storage(object) and not base.__itemsize__
+    if is_plain:
+        return PLAIN
+    return pickle_adapter(base, needs_trial=package(base) not in ("datetime", "decimal"))
+
+
+def storage(kind: type) -> int:
+    """Return the size of an instance without the pointers to its dict and weak references."""
+    # A variable-size object may keep its dict pointer after its items: a negative offset says so.
+    has_trailing_dict = bool(kind.__itemsize__) and kind.__dictoffset__ == -POINTER
+    pointers = (kind.__dictoffset__ > 0) + has_trailing_dict + (kind.__weakrefoffset__ > 0)
+    return kind.__basicsize__ - POINTER * pointers
+
+
+def is_native(kind: Any) -> bool:
+    """Return whether a class may add state that is neither in `__dict__` nor in `__slots__`."""
+    if not kind.__flags__ & HEAP_TYPE or kind in ADAPTERS:
+        return True
+    if getattr(vars(kind).get("__new__"), "__self__", None) is kind:  # its __new__ is written in C
+        return True
+    # Without `__slots__`, only C code can make an instance larger than one of its base.
+    return "__slots__" not in vars(kind) and storage(kind) > storage(kind.__base__)
+
+
+def python_slots(kind: type) -> dict[str, Any]:
+    """Return the descriptors of all `__slots__` of a class and its bases, by names like ".x"."""
+    slots: dict[str, Any] = {}
+    for owner in reversed(kind.__mro__):
+        if "__slots__" in vars(owner):
+            for name, member in sorted(vars(owner).items()):
+                if type(member) is types.MemberDescriptorType and member.__objclass__ is owner:
+                    if (label := f".{name}") in slots:  # the inherited slot is hidden, but exists
+                        slots[f"{label}#{len(slots)}"] = slots[label]
+                    slots[label] = member
+    return slots
+
+
+def exception_fields(base: type) -> dict[str, Any]:
+    """Return the descriptors of a built-in exception, except its traceback, which is not state."""
+    if not issubclass(base, BaseException):
+        return {}
+    fields = {
+        f".{name}": member
+        for owner in base.__mro__
+        if owner is not BaseExceptionGroup and package(owner) == "builtins"
+        for name, member in vars(owner).items()
+        if name in EXCEPTION_FIELDS or type(member) is types.MemberDescriptorType
+    }
+    return dict(sorted(fields.items()))  # setting __cause__ overwrites __suppress_context__
+
+
+def is_frozen_class(kind: Any) -> bool:
+    """Return whether a class is a frozen dataclass or attrs class that is compared by value."""
+    params = vars(kind).get("__dataclass_params__")
+    is_frozen_attrs = getattr(kind.__setattr__, "__name__", "") == "_frozen_setattrs"
+    return bool(is_frozen_attrs or (params and params.frozen)) and kind.__eq__ is not object.__eq__

@@ -1,0 +1,99 @@
+"""Walks the objects that a model refers to, in the same order in every process."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from functools import cached_property, partial
+from types import FunctionType, MethodType, ModuleType
+from typing import Any
+
+from roamcheck.nodes.analysis.bytecode import global_names, nested_code
+from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code
+from roamcheck.nodes.values.identity import SCALARS, attributes, canonical
+
+Scope = Callable[[Any], bool]
+WRAPPERS: dict[type, tuple[str, ...]] = {
+    partial: ("func", "args", "keywords"),
+    MethodType: ("__func__", "__self__"),
+    staticmethod: ("__func__",),
+    classmethod: ("__func__",),
+    property: ("fget", "fset"),
+    cached_property: ("func",),
+}
+
+
+def reachable(root: object, enters: Scope | None = None) -> list[tuple[str, Any]]:
+    """Return each object that `root` refers to, with the first path to it in BFS order.
+
+    `enters` selects the classes, functions and modules to look into; by default, the user's.
+    """
+    queue = [("", root)]
+    seen = {id(root)}
+    for path, item in queue:  # the queue grows during the loop
+        for edge, child in references(item, enters or is_user_code):
+            if type(child) not in SCALARS and id(child) not in seen:
+                seen.add(id(child))
+                queue.append((f"{path}/{edge}", child))
+    return queue
+
+
+def references(item: Any, enters: Scope) -> Iterator[tuple[object, Any]]:
+    """Yield (label, object) for each object that `item` refers to directly.
+
+    A label is the attribute name, key or index that leads to the object. Labels and their order are
+    the same in every process. `enters(definition)` says whether to look inside a class, function or
+    module; it keeps the walk out of unrelated libraries.
+    """
+    if isinstance(item, FunctionType):
+        yield from function_references(item, enters)
+    elif isinstance(item, type | ModuleType):
+        if enters(item):
+            for name, member in sorted(vars(item).items()):
+                # Of the double-underscore names, only methods count; the rest is metadata.
+                if not name.startswith("__") or isinstance(member, FunctionType):
+                    yield name, member
+            yield from enumerate(item.__bases__ if isinstance(item, type) else ())
+    elif type(item) in WRAPPERS:  # such as a partial, a bound method or a property
+        yield from ((name, getattr(item, name)) for name in WRAPPERS[type(item)])
+    else:
+        yield "type", type(item)
+        yield from members(item)
+        if enters(type(item)) or is_roamcheck(type(item)):
+            yield from sorted(attributes(item).items())
+        elif callable(item):  # such as a function under functools.cache
+            yield "wrapped", getattr(item, "__wrapped__", None)
+
+
+def members(item: Any) -> Iterator[tuple[object, Any]]:
+    """Yield (label, part) for the items of a sequence, or the keys and values of a dict or set.
+
+    Keys are labelled and sorted by an encoding that is the same in every process. Keys that share
+    an encoding have no reproducible order, so they are skipped.
+    """
+    if isinstance(item, tuple | list):
+        yield from enumerate(item)
+    elif isinstance(item, dict | set | frozenset):
+        labelled = sorted(((canonical(key).decode(), key) for key in item), key=lambda p: p[0])
+        uses = Counter(label for label, _ in labelled)
+        for label, key in labelled:
+            if uses[label] == 1:
+                yield f"key {label}", key
+                yield label, item[key] if isinstance(item, Mapping) else None
+
+
+def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple[object, Any]]:
+    """Yield (name or index, value) for a function's captured variables and defaults.
+
+    If `enters(function)` is true, also yield the globals that it reads.
+    """
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # an unbound variable
+            yield name, cell.cell_contents
+    yield from enumerate(function.__defaults__ or ())
+    yield from sorted((function.__kwdefaults__ or {}).items())
+    if enters(function):
+        codes = nested_code(function.__code__)
+        names = {name for code in codes for name in global_names(code, only_reads=True)}
+        yield from ((name, function.__globals__.get(name)) for name in sorted(names))

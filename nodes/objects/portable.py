@@ -1,0 +1,148 @@
+"""A digest of a form that is the same in every version of Python.
+
+A form is exact, so it holds details of the interpreter: a generator's bytecode offset and stack,
+the private attributes of a `Queue`, or the module that defines `Path`. This digest keeps only what
+is known to be stable: the user's objects, scalars, containers and a generator's variables. It also
+ignores sharing and the order of dicts, because record numbers and sort keys depend on the rest.
+
+Different states may therefore share it. It serves to follow a stored trace, never to search.
+"""
+
+from __future__ import annotations
+
+import _random
+import re
+import sys
+from abc import ABC
+from collections import Counter, OrderedDict, defaultdict, deque
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from fractions import Fraction
+from functools import partial
+from types import CellType, GeneratorType, MethodType, SimpleNamespace
+from typing import Generic, Protocol
+
+from roamcheck.nodes.values.identity import is_standard
+
+from .adapters import SCALARS
+from .forms import (
+    ENUM,
+    LINK,
+    MAPPING,
+    RECORD_LENGTH,
+    REFERENCE,
+    SEQUENCE,
+    SET,
+    TUPLE,
+    Form,
+    Record,
+    Term,
+    digest,
+)
+from .freezing import freeze
+from .references import References
+
+MAX_DEPTH = 12  # deeper parts are left out, which also ends cycles
+# The built-in content of these types is read alike in every version, as is that of containers.
+STABLE_CONTENT = frozenset(
+    {
+        *(*SCALARS, bytearray, Decimal, Fraction, date, datetime, time, timedelta),
+        *(_random.Random, CellType, MethodType, partial),
+    }
+)
+# The standard classes that give their instances no attributes of their own.
+WITHOUT_ATTRIBUTES = frozenset(
+    {
+        *(*SCALARS, object, ABC, Generic, Protocol, SimpleNamespace, GeneratorType),
+        *(tuple, list, deque, set, frozenset, dict, defaultdict, OrderedDict, Counter),
+    }
+)
+# Namesakes are numbered by a walk over code objects, and Python 3.12 has none for comprehensions.
+NUMBER = re.compile(r"#\w+")
+
+
+def portable_digest(form: Form, references: References) -> str:
+    return digest(Summarizer(form, references).term(form[0], MAX_DEPTH))
+
+
+def portable_value_digest(value: object) -> str:
+    """Return the digest of a part of a frozen node, such as a date or a function."""
+    references = References()
+    return portable_digest(freeze(value, references, lenient=True).form, references)
+
+
+class Summarizer:
+    """Reduces the terms of one form to their stable parts."""
+
+    def __init__(self, form: Form, references: References) -> None:
+        self.form = form
+        self.references = references
+        self.linked: dict[tuple[int, int], Term] = {}  # by record number and remaining depth
+
+    def term(self, term: Term, depth: int) -> Term:
+        """Return the stable parts of a term, down to `depth` further levels."""
+        if type(term) is not tuple:
+            return term
+        if not depth:
+            return ()
+        tag = term[0]
+        if tag == LINK:
+            if (key := (term[1], depth)) not in self.linked:
+                self.linked[key] = self.term(self.form[term[1] + 1], depth)
+            return self.linked[key]
+        if tag == TUPLE:
+            return digest(tuple([self.term(part, depth - 1) for part in term[1]]))
+        if tag == REFERENCE:
+            return self.reference(term[1], depth)
+        if tag == ENUM:
+            return stable_name(term[1]), term[2]
+        return self.record(term, depth) if len(term) == RECORD_LENGTH else term
+
+    def reference(self, name: str, depth: int) -> Term:
+        value = self.references.resolve(name)
+        layout = self.references.describe(type(value))[0]
+        if layout.is_program or not layout.is_frozen:
+            return stable_name(name)
+        # A state that holds a frozen constant is merged with one that holds its copy.
+        form = freeze(value, self.references, unordered=True, lenient=True).form
+        if form[0] == (REFERENCE, name):
+            return stable_name(name)
+        return Summarizer(form, self.references).term(form[0], depth)
+
+    def record(self, record: Record, depth: int) -> Term:
+        style, name, content, names, values = record
+        layout = self.references.describe(self.references.resolve(name))[0]
+        if style not in (SEQUENCE, MAPPING, SET) and layout.base not in STABLE_CONTENT:
+            content = ()
+        parts = [self.term(part, depth - 1) for part in content]
+        if style == MAPPING:  # the default factory, then keys and values in turn
+            parts[1:] = sorted(map(digest, zip(parts[1::2], parts[2::2], strict=True)))
+        elif style == SET:
+            parts = sorted(map(digest, parts))
+        attributes = []
+        if has_stable_attributes(layout.kind):
+            attributes = [
+                (label, self.term(value, depth - 1))
+                for label, value in zip(names, values, strict=True)
+                # ".0" is the source of a generator expression, and no iterator from 3.15 on.
+                if label != ".0" and not label.endswith("__")
+            ]
+        if not parts and not attributes:
+            return stable_name(name)
+        return digest((stable_name(name), tuple(parts), tuple(sorted(attributes))))
+
+
+def has_stable_attributes(kind: type) -> bool:
+    """Return whether no attribute of a class's instances belongs to the standard library."""
+    return all(
+        base in WITHOUT_ATTRIBUTES or base.__module__ == "collections.abc" or not is_standard(base)
+        for base in kind.__mro__
+    )
+
+
+def stable_name(name: str) -> str:
+    """Return the last part of a reference's name, or "" for one of the standard library."""
+    module, _, qualname = name.rpartition(":")
+    if module.partition(".")[0] in sys.stdlib_module_names:
+        return ""
+    return NUMBER.sub("", qualname.rpartition(".")[2])

@@ -1,0 +1,131 @@
+"""The immutable values that stand for class nodes and mutable messages in a state.
+
+Compiled steps see only these interfaces. `model/classes/` implements them.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Hashable, Mapping
+from typing import Any, TypeAlias, TypeGuard
+
+from .outcomes import HandlerCall, Outcome
+from .values.identity import encoders, node_identity
+
+PropertyCall: TypeAlias = Callable[[dict[str, Any]], bool | str]  # takes arguments by parameter
+
+
+class Digested:
+    """A value that is compared by a digest of its content."""
+
+    __slots__ = ()
+    digest: str
+
+    def __init_subclass__(cls) -> None:
+        """Make `identity` encode the subclass by its digest too."""
+        encoders[cls] = lambda value: f"#{value.digest}"
+
+    def portable_digest(self) -> str:
+        """Return a coarser digest that is the same in every version of Python."""
+        return self.digest
+
+    def former_digest(self) -> str:
+        """Return the digest as release 0.2 computed it, for stored traces."""
+        return self.digest
+
+    def frozen(self) -> tuple[Any, Any] | None:
+        """Return the value's form and the `References` that resolve its names, for display."""
+        return None
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Digested) and self.digest == other.digest
+
+    def __hash__(self) -> int:
+        return hash(self.digest)
+
+
+class Packet(Digested, ABC):
+    """A mutable message or action, as it was when it left its node."""
+
+    @abstractmethod
+    def unpack(self) -> Any:
+        """Return a fresh copy."""
+
+
+class Snapshot(Digested, ABC):
+    """One local state of a class node."""
+
+    kind: Any  # the user's class
+    is_merged = False  # whether it stands for all states that differ only in dict order
+    has_failed = False  # whether it results from an exception that was already reported
+    unretrieved: str | None = None  # describes the exception of a program's task that nobody saw
+
+    @abstractmethod
+    def restore(self) -> Any:
+        """Return a fresh live object in this state."""
+
+    @abstractmethod
+    def paths(self) -> Mapping[str, str]:
+        """Return the text of each part of the state by its path, such as "votes[1]"."""
+
+    def displayed_paths(self) -> Mapping[str, str]:
+        """As `paths`, without what traces do not show."""
+        return self.paths()
+
+    @abstractmethod
+    def outcomes(self, call: HandlerCall) -> list[Outcome]:
+        """Return a handler's outcomes as (snapshot, sends). Raises HandlerError, ModelError."""
+
+    @abstractmethod
+    def timers(self) -> Mapping[str, Any]:
+        """Return the active timers' durations by name."""
+
+    @abstractmethod
+    def actions(self) -> tuple[Any, ...]:
+        """Return what the node's application may do now."""
+
+    @abstractmethod
+    def constructor_arguments(self) -> Any:
+        """Return a copy of what `__init__` receives."""
+
+
+class ObjectLayer:
+    """Converts between users' objects and state values. Frozen nodes need no conversion."""
+
+    def pack(self, message: Any) -> Any:
+        """Return an immutable message as it is, and any other as a Packet."""
+        return message
+
+    def view(self, node: Any) -> Any:
+        """Return the object that `net.nodes` shows for a node."""
+        return node
+
+    def projected_key(self, node: Snapshot, fields: tuple[str, ...] | None) -> Hashable:
+        """Return a key that snapshots share only if they agree in these fields (None: in all)."""
+        return node.digest
+
+    def has_changed(self, before: Any, after: Any) -> bool:
+        """Return whether two states of a node differ in their class or attributes."""
+        return node_identity(before) != node_identity(after)
+
+    def adapt_property(self, function: Callable[..., Any], call: PropertyCall) -> PropertyCall:
+        """Return a version of `call`, which evaluates `function`, that accepts snapshots."""
+        return call
+
+
+NO_OBJECTS = ObjectLayer()
+
+
+def unpack(message: Any) -> Any:
+    """Return a message or action as its receiver sees it."""
+    return message.unpack() if isinstance(message, Digested) else message  # type: ignore[attr-defined]
+
+
+def is_snapshot(node: Any) -> TypeGuard[Snapshot]:
+    """Return whether a node is a class node. This avoids the slow `isinstance` of an ABC."""
+    return isinstance(node, Digested)
+
+
+def node_class(node: Any) -> Any:
+    """Return the user's class of a frozen node or a snapshot."""
+    return node.kind if is_snapshot(node) else type(node)

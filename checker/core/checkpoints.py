@@ -67,7 +67,7 @@ def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
 def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: bool) -> None:
     """Have the builder make the same steps as the search that wrote the checkpoint.
 
-    The steps depend on the stored branch limits, which bound each step's number of outcomes.
+    The steps depend on what that search had learned, which the manifest stores.
     `is_local` is false for an engine with workers.
     Raises UsageError if the model has no source files to hash.
     """

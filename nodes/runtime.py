@@ -70,8 +70,8 @@ class Runtime:
     def subclass(self, base: type[T]) -> type[T]:
         """Return the class that does the job of `base` in a network with such nodes.
 
-        The checker asks this for `ClassNodes`, `RuntimeFacts`, `NodePresenter`, `NetworkLockstep`
-        and `RuntimeDiagnosis`.
+        The checker asks this for `ClassNodes`, `TcpExecution`, `RuntimeFacts`, `NodePresenter`,
+        `NetworkLockstep` and `RuntimeDiagnosis`.
         """
         return base
 

@@ -53,7 +53,15 @@ def subclasses() -> dict[type, type[Any]]:
     from .checking.facts import ProgramFacts
     from .checking.lockstep import ProgramLockstep
     from .checking.nodes import ProgramNodes
+    from .checking.streams import StreamExecution
     from .wording.presenter import ProgramPresenter
 
-    kinds = ProgramNodes, ProgramFacts, ProgramPresenter, ProgramLockstep, ProgramDiagnosis
+    kinds = (
+        ProgramNodes,
+        StreamExecution,
+        ProgramFacts,
+        ProgramPresenter,
+        ProgramLockstep,
+        ProgramDiagnosis,
+    )
     return {kind.__bases__[0]: kind for kind in kinds}

@@ -36,7 +36,7 @@ from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.mutation import MutationGuard
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.recording import DIAL_DROPPED, recorded
-from roamcheck.nodes.runtime import runtime_of
+from roamcheck.nodes.runtime import runtime_of, shared_runtime
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
 from roamcheck.nodes.values.identity import (
@@ -130,6 +130,7 @@ class NetworkLayout(NodeLayout):
         closed = [(walk.who, walk.leaves) for walk in walks if walk.leaves]
         has_function_moves = not all(isinstance(move, Move) for move in moves)
         has_dialling = learned.has_dialling
+        self.runtime = shared_runtime(runtime_of(node_class(node)) for node in nodes.values())
         # Over TCP, a program has no links but those of its sockets.
         if net.transport == "tcp":
             self.programs = frozenset(name for name in nodes if uses_sockets(nodes[name]))

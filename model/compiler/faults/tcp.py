@@ -56,7 +56,6 @@ from roamcheck.nodes.violation import Violation
 from .base import Append, Fault
 from .dials import TcpExecution
 from .disconnects import cut_accesses
-from .streams import StreamExecution
 
 
 def program_limit(net: Network) -> float:
@@ -67,7 +66,7 @@ def program_limit(net: Network) -> float:
 class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
-        self.execution_class = StreamExecution if layout.programs else TcpExecution
+        self.execution_class = layout.runtime.subclass(TcpExecution)
         layout.execution_class = self.execution_class
         # A program names its connections, which needs the slots of several lanes.
         layout.lanes = max(layout.learned.parallel_connections, 2 if layout.programs else 1)

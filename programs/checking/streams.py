@@ -1,4 +1,4 @@
-"""The TCP connections of programs: one for each stream socket. `tcp.py` describes the slots.
+"""The TCP connections of programs: one for each stream socket. `faults/tcp.py` has the slots.
 
 A kernel performs the handshake itself, in segments. So a connection begins when its first segment
 arrives, and no dial races or is dropped. Every event reaches a program through `receive`.
@@ -22,14 +22,13 @@ from typing import Any
 from roamcheck.model.compiler.channels import End, Ended, Timed, is_overdue, payload
 from roamcheck.model.compiler.dialling import Request, make_request, sends_of
 from roamcheck.model.compiler.execution import Outcome, StepExecution
+from roamcheck.model.compiler.faults.connections import Connection
+from roamcheck.model.compiler.faults.dials import TcpExecution
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Disabled
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.segments import ANSWERS, Kind, Post, Segment
 from roamcheck.nodes.sends import Close, Open
-
-from .connections import Connection
-from .dials import TcpExecution
 
 CLOSE = Segment("close")
 

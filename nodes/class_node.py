@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import is_dataclass
 from functools import partial
 from gc import get_referents
 from inspect import getattr_static
@@ -442,3 +443,10 @@ def run_query(effects: Effects, node: Node, query: str) -> list[Any]:
         return sorted({**timers, **effects.timers}.items())
 
     return with_effects(effects, query, listed)
+
+
+def is_record(node: Any) -> bool:
+    """Return whether `copy` gives another object with the same fields, for a frozen node."""
+    if isinstance(node, tuple):
+        return type(node) is not tuple
+    return is_dataclass(node) and not isinstance(node, Node)

@@ -13,13 +13,19 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError
 
 from . import checkpoints, dispatch
-from .audit.run import audited
 from .diagnosis.run import Diagnostician, with_note
 from .dispatch import TABLED, Engine, Observer
 from .engines.memoized.engine import MemoizedSearch
 from .engines.symmetry.applicability import option_obstacle
 from .refinement import Refinement, WideningWatch
-from .results.assembly import combine, failure_of, make_result, shortest_traces, stopped_by
+from .results.assembly import (
+    combine,
+    failure_of,
+    has_claim,
+    make_result,
+    shortest_traces,
+    stopped_by,
+)
 from .results.early import Announcer, EarlyViolation, ViolationListener
 from .results.kept import aborted_search, casts_doubt, with_findings
 from .results.result import Result
@@ -214,7 +220,11 @@ class Check:
         error = self.error_to_exclude(latest)
         if error is None:
             # The audit needs the tables and memoized calls, which go when this method returns.
-            result = audited(result, self.builder, next(iter(searches), None), self.options.audit)
+            if self.options.audit != 0 and has_claim(result):
+                from .audit.run import audited
+
+                search = next(iter(searches), None)
+                result = audited(result, self.builder, search, self.options.audit)
             # The audit may have run code, or changed objects, that the search left alone.
             later = (text for text in self.builder.review().doubts() if text not in result.warnings)
             result = replace(result, warnings=(*result.warnings, *later))

@@ -12,7 +12,6 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, UsageError
 
 from .storage.files import FileError
-from .storage.scratch import exclusive
 from .storage.sources import version
 from .support.options import EngineOptions
 from .system.system import ModelBuilder
@@ -92,6 +91,8 @@ def lock_checkpoint(options: EngineOptions) -> AbstractContextManager[None]:
     """Keep other searches out of the checkpoint folder. Raises FileError if it is in use."""
     if options.checkpoint is None or "://" in str(options.checkpoint):  # a URI is no folder
         return nullcontext()
+    from .storage.scratch import exclusive
+
     return exclusive(Path(options.checkpoint))
 
 

@@ -19,7 +19,6 @@ from .engines import auto
 from .search import reference
 from .support.options import EngineOptions
 from .system.system import ModelBuilder
-from .verdicts import vacuity
 from .verdicts.failures import NO_EXCEPTION
 from .verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 
@@ -71,6 +70,8 @@ def explore(
         # `symmetric` is the model prepared for symmetry reduction. `as_reduced` labels the result.
         return as_reduced(search(symmetric, reduce=False), symmetric)  # no partial-order reduction
     if model.semantics.declares_premises:
+        from .verdicts import vacuity
+
         return vacuity.explore_with_vacuity(search, model)
     return search(model)
 

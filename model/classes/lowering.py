@@ -22,7 +22,7 @@ from roamcheck.model.network import Inject, Network, network_runtime
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import RebuildModel
-from roamcheck.nodes.guards.holes import NO_SOURCE
+from roamcheck.nodes.guards.external import NO_SOURCE
 from roamcheck.nodes.guards.lint import Mentions, accepted_warnings
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.stubs import Stubs

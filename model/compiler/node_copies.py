@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable
 from copy import copy
-from dataclasses import is_dataclass
 from operator import is_, is_not
 from threading import RLock
 from types import CodeType, FunctionType
@@ -23,20 +22,13 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import global_names
 from roamcheck.nodes.analysis.is_operator import redirect_is
-from roamcheck.nodes.class_node import Node
+from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.values.identity import is_same
 
 Show = Callable[[str, Any], Any]  # maps a node's name and value to the object that a property sees
 REDIRECTING = RLock()  # properties in different threads may share a helper function
-
-
-def is_record(node: Any) -> bool:
-    """Return whether `copy` gives another object with the same fields, for a frozen node."""
-    if isinstance(node, tuple):
-        return type(node) is not tuple
-    return is_dataclass(node) and not isinstance(node, Node)
 
 
 class NodeCopies:

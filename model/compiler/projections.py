@@ -9,17 +9,20 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable
 from copy import copy
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.interface import Projection, Slot
 from roamcheck.nodes.analysis.field_reads import NodeReads, field_getter, fields_behind, node_reads
+from roamcheck.nodes.class_node import is_record
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
 from roamcheck.nodes.values.identity import encode_tuple, identity
 
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
-from .node_copies import NodeIdentity, is_record
+
+if TYPE_CHECKING:
+    from .node_copies import NodeIdentity
 
 
 @dataclass(frozen=True)
@@ -92,6 +95,8 @@ class PropertyReads:
         frozen = [node for node in initial if is_record(node) and not is_snapshot(node)]
         if not frozen:  # each class node is an object of its own
             return None
+        from .node_copies import NodeIdentity
+
         kinds: set[Any] = set(map(type, frozen))
         all_reads = [projection.reads for projection in self.by_parameter.values()]
         is_recognized = self.is_analyzed and all(

@@ -13,7 +13,7 @@ from functools import partial
 from inspect import Parameter, signature, unwrap
 from itertools import product
 from operator import is_
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net, Network
@@ -33,8 +33,10 @@ from .channels import payload
 from .layout import has_tag
 from .network_compiler import NetworkCompiler
 from .network_layout import Pairing, is_history
-from .node_copies import NodeIdentity, Show
 from .projections import PropertyReads
+
+if TYPE_CHECKING:
+    from .node_copies import NodeIdentity, Show
 
 PropertyFunction = Callable[..., bool | str | None]
 RESULT_TYPES = (bool, str)

@@ -169,3 +169,6 @@ def is_seeding_from_system(frame: FrameType) -> bool:
     while frame.f_back and frame.f_globals.get("__name__") == "random":
         frame = frame.f_back
     return frame.f_globals.get("__name__") != "copy"  # which overwrites the state at once
+
+
+NO_SOURCE = "the source of {} is not available, so uses of {} were not inspected"

@@ -16,7 +16,7 @@ from roamcheck.nodes.analysis.origins import Origin, format_places, location, or
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
 from roamcheck.nodes.values.set_order import SkippedOrders
 
-from .external import CONVERSIONS, external_name
+from .external import CONVERSIONS, NO_SOURCE, external_name
 from .reachability import CachedFunction, Scan
 from .set_flow import SetFlow
 from .shared_state import SharedState, cached_results
@@ -35,7 +35,6 @@ HASH = (
     "hash() is used at {}; its result for a string differs between processes, and only one is"
     " checked; use zlib.crc32 or hashlib"
 )
-NO_SOURCE = "the source of {} is not available, so uses of {} were not inspected"
 ORDER_NAMES = {"set", "frozenset", "hash"}
 EXTERNAL_NAMES = {"environ", "getenv", "putenv", "time", "random", "datetime"}
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import islice, product
 from math import factorial, inf, prod
@@ -45,6 +45,8 @@ if TYPE_CHECKING:
     from roamcheck.checker.explorer.enumeration.batch import BatchSummary
     from roamcheck.checker.pubsub.causes import Cause
     from roamcheck.model.scenario import Scenario
+
+MAX_CAUSES_SHOWN = 20  # JSON lists all of them
 
 
 def parse_kinds(text: str | None, heartbeats: bool = False) -> tuple[int, ...]:
@@ -300,7 +302,7 @@ def check_all(options: CheckOptions, json_to: str | None, traces: str | None) ->
     except RoamcheckError as error:
         code = refuse(error)
     if summary.scenarios and not lines.quiet:
-        report.print_enumeration_summary(summary, complete, seconds, written)
+        print_enumeration_summary(summary, complete, seconds, written)
     for name, reason in summary.failed:
         report.warn(f"error: {name}: the model failed: {reason}")
     sys.exit(summary.exit_code if code is None else code)
@@ -331,3 +333,63 @@ def write_examples(
             saved[name] = save_traces(result, traces)
         paths[cause] = saved[name][cause.property]
     return paths
+
+
+def print_enumeration_summary(
+    totals: BatchSummary, complete: bool, seconds: float, paths: Mapping[Cause, Path]
+) -> None:
+    """Print the violations per property, and the smallest scenario for each distinct cause.
+
+    `totals` sums up the checks of the enumerated scenarios, and `complete` says whether those were
+    all of them. A required property is one that affects the exit code. `paths` has the saved trace
+    of each cause.
+    """
+    from roamcheck.checker.core.results.result import NOT_STRICT
+    from roamcheck.checker.pubsub.coverage.line_tags import describe
+    from roamcheck.spec.properties import PROPERTIES
+
+    extent = "all" if complete else "the first"
+    report.prose(
+        f"{extent} {totals.scenarios:,} scenarios, {totals.violating:,} violate a required"
+        f" property ({totals.violating / totals.scenarios:.1%}), {totals.states:,} states,"
+        f" {seconds:.1f} s"
+    )
+    if totals.holds_not_strict:
+        report.prose(f"{totals.holds_not_strict:,} of them passed, but {NOT_STRICT}")
+    if totals.unfired:
+        report.prose(f"{totals.unfired:,} of them have a move that never fires")
+    required = {name: PROPERTIES[name].required for name in totals.violated}
+    # Each row is (property, violating scenarios). Required ones first, then the most frequent.
+    rows = sorted(totals.violated.items(), key=lambda item: (not required[item[0]], -item[1]))
+    if not rows:
+        return
+    report.table(
+        ("property", "scenarios", "shortest"),
+        [
+            (
+                name if required[name] else f"{name} (not promised)",
+                f"{count:,}",
+                str(totals.shortest[name]),
+            )
+            for name, count in rows
+        ],
+    )
+    causes = totals.ranked_causes()
+    if causes:
+        report.prose(
+            f"\n{len(causes):,} distinct causes (property, failed condition, lines executed);"
+            f" the {min(len(causes), MAX_CAUSES_SHOWN)} most frequent:"
+        )
+        report.table(
+            ("property", "scenarios", "steps", "smallest example", "lines"),
+            [
+                (
+                    cause.property,
+                    f"{example.count:,}",
+                    str(example.length),
+                    str(paths.get(cause, example.scenario.name)),
+                    describe(cause.lines),
+                )
+                for cause, example in causes[:MAX_CAUSES_SHOWN]
+            ],
+        )

@@ -17,7 +17,6 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.support.collector import gc_disabled
 from roamcheck.checker.core.system.system import ModelBuilder
 from roamcheck.checker.core.verdicts.audit_report import Audit, Disagreement
-from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.core.verdicts.stats import Stats
 from roamcheck.checker.core.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.interface import Model
@@ -43,16 +42,6 @@ def default_budget(stats: Stats, model: Model, base_steps: int = Lockstep.base_s
     return max(MIN_STEPS, min(affordable, MIN_STEPS + 2 * stats.transitions))
 
 
-def has_claim(result: Result) -> bool:
-    """Return whether a result says that anything holds."""
-    if result.stats.interrupted:
-        return False
-    if any(isinstance(prop.verdict, Holds) for prop in result.properties.values()):
-        return True
-    # `no_exception` is not listed while it holds, but a successful exit claims it.
-    return result.ok and result[NO_EXCEPTION].ok
-
-
 def audited(
     result: Result, builder: ModelBuilder, search: MemoizedSearch | None, budget: int | None
 ) -> Result:
@@ -61,8 +50,6 @@ def audited(
     `builder` must still hold the result's model. `search` has the tables that the search has filled
     in this process, if any. A `budget` of None selects the default.
     """
-    if budget == 0 or not has_claim(result):
-        return result
     builder.verify()  # a search that has to be repeated needs no audit
     lockstep = None
     try:

@@ -12,7 +12,7 @@ from collections.abc import Hashable
 
 from roamcheck.model.interface import Model, Slot, StepContext
 
-from .lasso import Edge
+from .region import Edge
 
 NO_CLASS = -1
 

@@ -20,8 +20,8 @@ from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
 from .fairness import Fairness
-from .lasso import Edge, FairRegion
 from .properties import UNREACHED, ExploredGraph, Path, ShortestPaths
+from .region import Edge, FairRegion
 
 Transition: TypeAlias = tuple[int, int, int]  # source, step and target
 PRUNED = (

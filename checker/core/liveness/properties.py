@@ -23,7 +23,7 @@ from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, 
 from roamcheck.nodes.violation import Violation
 
 from .fairness import Fairness
-from .lasso import VISIT, FairRegion, shortest_lasso
+from .region import VISIT, FairRegion
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
@@ -220,6 +220,10 @@ class Refutation:
         A lasso is a stem, then a fair cycle in `region`. `stems` supplies the stems; by default
         they are the shortest paths from an initial state.
         """
+        if not region.sccs:
+            return
+        from .lasso import shortest_lasso
+
         graph = self.graph
 
         @cache

@@ -16,8 +16,6 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from warnings import catch_warnings
 
 from roamcheck.checker.core.engines.symmetry.applicability import SymmetryUnavailable
-from roamcheck.checker.core.live.networks import NetworkExecutor
-from roamcheck.checker.core.loading.libraries import library_hashes
 from roamcheck.checker.core.system.system import (
     ExcludeFailure,
     ModelBuilder,
@@ -35,7 +33,6 @@ from roamcheck.model.compiler.properties import (
     compile_properties,
     function_label,
 )
-from roamcheck.model.compiler.step_properties import StepChecks
 from roamcheck.model.effects import BranchLimitExceeded
 from roamcheck.model.interface import Layout, Model, Predicate, Step, StepContext, StepKind
 from roamcheck.model.network import ALL, Network, network_runtime
@@ -58,7 +55,9 @@ from .buildable import BuildableNetwork
 from .review import NetworkReview
 
 if TYPE_CHECKING:
+    from roamcheck.checker.core.live.networks import NetworkExecutor
     from roamcheck.model.classes.lowering import ClassNodes, Lowering
+    from roamcheck.model.compiler.step_properties import StepChecks
 
 
 class NetworkBuilder(ModelBuilder):
@@ -215,6 +214,8 @@ class NetworkBuilder(ModelBuilder):
 
     def make_step_checks(self, compiler: NetworkCompiler) -> StepChecks:
         """Return the compiled `every_step`, which verifies the symmetry if that is used."""
+        from roamcheck.model.compiler.step_properties import StepChecks
+
         checks = StepChecks(compiler, self.system.selected)
         if self.uses_symmetry:
             from roamcheck.checker.core.engines.symmetry.predicates import StepPropertyCheck
@@ -294,11 +295,15 @@ class NetworkBuilder(ModelBuilder):
 
     def executor(self, rng: Random) -> NetworkExecutor:
         """Return an executor on live objects, whose states have the slots of the latest model."""
+        from roamcheck.checker.core.live.networks import NetworkExecutor
+
         lowering = self.lowering
         trusts_properties = lowering is None or lowering.views.shares_copies
         return self.make_executor(NetworkExecutor, rng, trusts_properties)
 
     def make_executor(self, kind: Callable[..., T], rng: Random, trusts_properties: bool) -> T:
+        from roamcheck.checker.core.live.networks import NetworkExecutor
+
         assert self.compiler is not None
         lowering = self.lowering
         executor = kind(
@@ -317,6 +322,8 @@ class NetworkBuilder(ModelBuilder):
         """Return a hash of each installed package that the class nodes use, by name."""
         if self.lowering is None:
             return {}
+        from roamcheck.checker.core.loading.libraries import library_hashes
+
         return library_hashes(self.lowering.nodes.findings.packages)
 
 

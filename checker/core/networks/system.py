@@ -32,7 +32,6 @@ from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 from roamcheck.nodes.snapshot import Snapshot
 
-from .alternatives import alternative_keywords
 from .assumptions import RuntimeFacts, assumed
 from .buildable import BuildableNetwork
 from .builder import NetworkBuilder
@@ -344,6 +343,8 @@ class NetworkDeployment(Deployment):
 
     def alternatives(self) -> Iterator[tuple[str, NetworkSystem]]:
         """Yield variants of the system under other assumptions, each after a text of the change."""
+        from .alternatives import alternative_keywords
+
         for keywords in alternative_keywords(self.system.network):
             changes = (f"{name} = {json_setting(name, value)}" for name, value in keywords.items())
             yield " and ".join(changes), self.system.assuming(**keywords)

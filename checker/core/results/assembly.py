@@ -170,3 +170,13 @@ def stopped_by(result: Result, cause: BaseException) -> Result:
     search = "the search beyond the exception" if result.failure else "the rest of the search"
     warning = f"{search} failed: {str(cause) or type(cause).__name__}"
     return replace(result, warnings=(*result.warnings, warning))
+
+
+def has_claim(result: Result) -> bool:
+    """Return whether a result says that anything holds."""
+    if result.stats.interrupted:
+        return False
+    if any(isinstance(prop.verdict, Holds) for prop in result.properties.values()):
+        return True
+    # `no_exception` is not listed while it holds, but a successful exit claims it.
+    return result.ok and result[NO_EXCEPTION].ok

@@ -7,12 +7,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import Any, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, Self, TypeAlias
 
 from roamcheck.checker.core.support.text import format_table, text_width, wrap_lines
 from roamcheck.checker.core.system.system import System
 from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.verdicts.audit_report import Audit
 from roamcheck.checker.core.verdicts.exit_code import ExitCode
 from roamcheck.checker.core.verdicts.failures import NO_EXCEPTION, format_error, original
 from roamcheck.checker.core.verdicts.stats import Stats
@@ -37,6 +36,9 @@ from roamcheck.checker.core.verdicts.verdict import (
 from roamcheck.model.compiler.properties import function_label
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import UsageError
+
+if TYPE_CHECKING:
+    from roamcheck.checker.core.verdicts.audit_report import Audit
 
 PropertyName: TypeAlias = str | Callable[..., Any]  # a name, or the property's function
 

@@ -15,7 +15,6 @@ from time import monotonic
 
 from roamcheck.checker.core.liveness.graph import PRUNED, Adjacency, ListGraph, cyclic_sccs
 from roamcheck.checker.core.liveness.properties import LIVENESS, LivenessResult, check_liveness
-from roamcheck.checker.core.liveness.recurrence import check_recurrence
 from roamcheck.checker.core.support.system_memory import OUT_OF_MEMORY, RESERVED_BYTES, available
 from roamcheck.checker.core.verdicts.findings import publish, record
 from roamcheck.checker.core.verdicts.verdict import (
@@ -312,6 +311,8 @@ class ReferenceSearch:
         """Check the liveness and recurrence properties on the complete graph."""
         if self.has_move_budget:
             self.check_liveness(self.count_cycles())
+            from roamcheck.checker.core.liveness.recurrence import check_recurrence
+
             self.counterexamples |= check_recurrence(self)
         else:
             self.check_liveness(range(len(self.states)))

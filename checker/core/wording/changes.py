@@ -15,7 +15,6 @@ from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
 
 from .display import display_change
-from .object_diff import diff_objects
 from .paths import diff_paths
 from .published import message_kind, message_text
 from .readable import readable
@@ -97,6 +96,8 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
         case Snapshot(), Snapshot() if is_stored and not new.kind.__runtime__.is_opaque:
             yield from diff_paths(old.paths(), new.paths())
         case Snapshot(), Snapshot():
+            from .object_diff import diff_objects
+
             yield from diff_objects(old, new)
         # The remaining budget is bookkeeping, so its changes are not shown.
         case NetworkBudget(), NetworkBudget():

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 import roamcheck
-from roamcheck.checker.core.audit import run
 from support import random_networks, sparse_networks, symmetric_networks
 from support.oracle import generator
 
@@ -30,7 +29,9 @@ GENERATORS = {
 @pytest.fixture(autouse=True)
 def audits_every_result(monkeypatch):
     """Audit violated and unfinished searches too, so that a large model needs no long search."""
-    monkeypatch.setattr(run, "has_claim", lambda result: result.failure is None)
+    monkeypatch.setattr(
+        "roamcheck.checker.core.check.has_claim", lambda result: result.failure is None
+    )
 
 
 def holds(net):

@@ -14,6 +14,7 @@ import pytest
 from hypothesis import given
 
 from roamcheck.checker.core.liveness import lasso
+from roamcheck.checker.core.liveness.region import FairRegion
 from roamcheck.checker.core.search import reference
 from roamcheck.checker.core.search.reference import explore
 from roamcheck.checker.core.verdicts import verdict as verdicts
@@ -629,9 +630,7 @@ def test_long_cycle_is_found_with_linear_work() -> None:
         visited.append(state)
         return frozenset()
 
-    ring = lasso.FairRegion(
-        [range(size)], lambda state: [lasso.Edge(0, (state + 1) % size)], pending
-    )
+    ring = FairRegion([range(size)], lambda state: [lasso.Edge(0, (state + 1) % size)], pending)
     path = lasso.shortest_lasso(ring, lambda state: state)
     assert (path.start, len(path.cycle), path.lower_bound) == (0, size, size)
     assert len(visited) < 5 * size

@@ -19,8 +19,8 @@ from roamcheck.checker.core.engines.compiled.storage.arrays import Integers, Mas
 from roamcheck.checker.core.engines.compiled.tables.predicates import BatchPredicates, group_rows
 from roamcheck.checker.core.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.core.liveness.fairness import Fairness
-from roamcheck.checker.core.liveness.lasso import FairRegion
 from roamcheck.checker.core.liveness.properties import UNREACHED, ExploredGraph, Path, ShortestPaths
+from roamcheck.checker.core.liveness.region import FairRegion
 from roamcheck.model.interface import Model, Predicate, Value, step_input
 from roamcheck.nodes.values.identity import ExactTuple
 

@@ -9,7 +9,7 @@ import numpy as np
 
 from roamcheck.checker.core.engines.compiled.storage.arrays import Integers, Mask
 from roamcheck.checker.core.liveness.fairness import Fairness
-from roamcheck.checker.core.liveness.lasso import VISIT, Edge, FairRegion, Goal
+from roamcheck.checker.core.liveness.region import VISIT, Edge, FairRegion, Goal
 
 from .edge_arrays import EdgeArrays, run_bounds
 
